@@ -18,9 +18,8 @@ from charts_py.contract.repository import layer_directory
 from charts_py.contract.settings.delivery import LayerSettings
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource
-from charts_py.fleet.edit import remove_value, set_values
+from charts_py.fleet.override_edits import plan_override_edit
 from charts_py.fleet.read import read_sources
-from charts_py.fleet.write import check_edited, write_files
 from charts_py.hub.application import LiveApplication
 from charts_py.hub.files import read_hub_files
 from charts_py.hub.layer_history import Commit, LayerHistory
@@ -93,7 +92,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Update all selected regions, or none of them."""
     file = _select_file(arguments.root, arguments.environment)
-    path, layer = Path(file.source.file), arguments.layer
+    layer = arguments.layer
     targets = [
         _checked_target(arguments.root, file.environment, layer, name)
         for name in dict.fromkeys(arguments.region)
@@ -101,24 +100,24 @@ def run(arguments: argparse.Namespace) -> int:
     choices = _choose(arguments, file, targets)
     _check_commits(file.environment, choices)
 
-    original = path.read_bytes()
-    edited = _edit(original, file.source.file, layer, choices)
-    environment = check_edited(path, edited).environment
+    commits = {choice.target.region: choice.commit for choice in choices}
+    edit = plan_override_edit(arguments.root, file, layer, commits)
+    environment = edit.environment
     held = held_regions(environment.argocd, layer, _regions_with(arguments.root, environment, layer))
     results = [_result(choice) for choice in choices]
 
-    is_written = edited != original and not arguments.dry_run
+    is_written = bool(edit.contents) and not arguments.dry_run
     if is_written:
-        write_files({path: edited})
+        edit.write()
 
     warnings = [f"{choice.target.region}: {choice.warning}" for choice in choices if choice.warning]
     for warning in warnings:
         print_diagnostic(f"warning: {warning}")
     if arguments.json:
-        report = {"file": file.source.file, "layer": layer, "regions": [*map(asdict, results)]}
+        report = {"file": edit.file, "layer": layer, "regions": [*map(asdict, results)]}
         print_json({**report, "held": held, "warnings": warnings, "written": is_written})
     else:
-        print_output(f"{file.source.file}: {layer}\n{_format_text(results, held, dry_run=arguments.dry_run)}")
+        print_output(f"{edit.file}: {layer}\n{_format_text(results, held, dry_run=arguments.dry_run)}")
     return exit_codes.OK
 
 
@@ -225,16 +224,6 @@ def _check_commits(environment: Environment, choices: Sequence[Choice]) -> None:
             raise UserError(f"cannot override {choice.target.region}: {problem}")
 
 
-def _edit(data: bytes, file: str, layer: str, choices: Sequence[Choice]) -> bytes:
-    for choice in choices:
-        path = ("argocd", "layers", layer, "overrides", choice.target.region)
-        if choice.commit is None:
-            data = remove_value(data, file, path)
-        else:
-            data = set_values(data, file, {path: choice.commit})
-    return data
-
-
 def _result(choice: Choice) -> RegionResult:
     git = choice.target.git
     return RegionResult(
@@ -266,7 +255,7 @@ def _format_text(results: Sequence[RegionResult], held: Mapping[str, Sequence[st
         )
 
     if all(result.before == result.after for result in results):
-        lines.append("nothing to change in the fleet file")
+        lines.append("nothing to change")
     elif dry_run:
         lines.append("nothing was written")
     else:

@@ -20,6 +20,9 @@ INSTALL: Final = "install"
 APP: Final = "fleet/app/main.py"
 """The user's cdk8s app. Its directory also holds the modules, Helm charts and YAML that the app reads."""
 
+OVERRIDES: Final = "fleet/overrides"
+"""The files that `novacron override` writes, in `LAYER/ENVIRONMENT.yaml`."""
+
 APP_VALUES: Final = "values"
 """The key of a region in the fleet file that holds the settings of the user's app."""
 

@@ -41,6 +41,8 @@ class FleetSource:
     environment: Environment
     origins: Mapping[str, Mapping[ObjectId, tuple[str, int]]] = field(default_factory=dict)
     """The file and line of each custom manifest, by region name."""
+    override_documents: Mapping[str, YamlDocument] = field(default_factory=dict)
+    """The environment's files in `fleet/overrides/`, by layer."""
 
     def problem(self, path: KeyPath, message: str, *, found: str | None = None) -> Problem:
         """Return a problem at the value at `path` or, if it is absent, at its closest ancestor."""

@@ -175,8 +175,11 @@ def _insertion(root: Node, parent: KeyPath, added: dict[str, Any], lines: list[l
     first = next(iter(node.entries.values()), None)
     column = first.mark.column if first else entry.mark.column + 2 if entry else 1
     # Insert directly below the mapping's key, or below `version` at the top level, so that each comment stays
-    # above the key that it describes.
-    above = entry.mark.line if entry else root.entries["version"].node.mark.line
+    # above the key that it describes. An override file has no `version`, and grows at its end.
+    if entry:
+        above = entry.mark.line
+    else:
+        above = (root.entries.get("version") or [*root.entries.values()][-1]).node.mark.line
     text = "".join(f"\n{' ' * (column - 1)}{line}" for line in _block_style(added))
     return _Edit(line=above, column=len(lines[above - 1][0]) + 1, text=text)
 

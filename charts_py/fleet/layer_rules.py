@@ -72,11 +72,11 @@ def layer_findings(data: Mapping[str, Any]) -> Iterator[BrokenRule]:
             message = "argocd.project replaces the generated AppProjects; edit that project instead"
             yield BrokenRule(("argocd", "layers", layer, "project"), message)
         for region, commit in mapping(settings, "overrides").items():
-            if message := _override_message(data, layer, region, commit):
+            if message := override_message(data, layer, region, commit):
                 yield BrokenRule(("argocd", "layers", layer, "overrides", region), message)
 
 
-def _override_message(data: Mapping[str, Any], layer: str, region: str, commit: object) -> str:
+def override_message(data: Mapping[str, Any], layer: str, region: str, commit: object) -> str:
     """Return what is wrong with an override, if anything. `synth/overrides.py` checks its commit in Git."""
     regions = [text(each, "name") for each in mappings(data, "regions")]
     if layer == names.ADD_ONS:

@@ -12,6 +12,7 @@ from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.custom_manifests import ALL_ENVIRONMENTS, MANIFESTS_DIR, attach_custom_manifests
 from charts_py.fleet.image_files import IMAGES_DIR, attach_team_images
+from charts_py.fleet.override_files import OVERRIDES_DIR, attach_overrides
 from charts_py.fleet.problem import FleetError, Problem, file_problem
 from charts_py.fleet.shared_clusters import attach_neighbors, cluster_problems
 from charts_py.fleet.yaml_reader import MAX_FILE_BYTES, read_yaml
@@ -54,7 +55,7 @@ def read_for_environment(directory: Path, name: str) -> tuple[tuple[FleetSource,
     fleet_file = directory / f"{name}{SUFFIX}"
     used = (fleet_file, directory / MANIFESTS_DIR / name, directory / MANIFESTS_DIR / ALL_ENVIRONMENTS)
     blocking = [each for each in problems if any(map(Path(each.file).is_relative_to, used))]
-    blocking += [problem for problem in problems if _is_image_file_of(problem, directory, name)]
+    blocking += [problem for problem in problems if _is_team_file_of(problem, directory, name)]
     if blocking:
         raise FleetError(blocking)
     if name not in {source.environment.name for source in sources}:
@@ -65,11 +66,11 @@ def read_for_environment(directory: Path, name: str) -> tuple[tuple[FleetSource,
     return sources, problems
 
 
-def _is_image_file_of(problem: Problem, directory: Path, environment: str) -> bool:
-    """Return whether a problem in `fleet/images/` can affect an environment, as a misnamed file can."""
+def _is_team_file_of(problem: Problem, directory: Path, environment: str) -> bool:
+    """Return whether an invalid image or override file can affect an environment, as a misnamed one can."""
     file = Path(problem.file)
     is_other = file.stem != environment and (directory / f"{file.stem}{SUFFIX}").is_file()
-    return file.is_relative_to(directory / IMAGES_DIR) and not is_other
+    return not is_other and any(file.is_relative_to(directory / name) for name in (IMAGES_DIR, OVERRIDES_DIR))
 
 
 def _read_all(location: Path) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
@@ -87,6 +88,7 @@ def _read_all(location: Path) -> tuple[tuple[FleetSource, ...], tuple[Problem, .
         sources, manifest_problems = attach_custom_manifests(location, sources)
         sources, image_problems = attach_team_images(location, sources)
         problems += (*manifest_problems, *image_problems)
+        sources = attach_overrides(location, sources, problems)
     return tuple(sources), tuple(problems)
 
 
@@ -112,7 +114,7 @@ def _find_fleet_files(location: Path, problems: list[Problem]) -> Iterator[Path]
             problems.append(
                 file_problem(entry, f"this file would be ignored; rename it to {entry.stem}{SUFFIX}")
             )
-        has_other_yaml = entry.name in (MANIFESTS_DIR, IMAGES_DIR) or (
+        has_other_yaml = entry.name in (MANIFESTS_DIR, IMAGES_DIR, OVERRIDES_DIR) or (
             entry.name == _APP.parent.name and (entry / _APP.name).is_file()
         )
         for file in sorted(entry.glob("**/*.y*ml")) if entry.is_dir() and not has_other_yaml else ():

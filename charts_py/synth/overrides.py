@@ -13,6 +13,7 @@ from charts_py.contract.deletion_protection import lacks_prune_option
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import is_moved_copy
 from charts_py.fleet.check import FleetSource
+from charts_py.fleet.override_files import override_problem
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.inputs import git
 from charts_py.output.file_names import identity_of_file
@@ -129,7 +130,7 @@ class Overrides:
         return OverrideError(environment, self._problem(environment, layer.name, layer.region.name, message))
 
     def _problem(self, environment: str, layer: str, region: str, message: str) -> Problem:
-        return self._sources[environment].problem(("argocd", "layers", layer, "overrides", region), message)
+        return override_problem(self._sources[environment], layer, region, message)
 
 
 def _content(layer: RegionLayer, version: Version) -> PinnedContent:

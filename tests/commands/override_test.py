@@ -43,11 +43,11 @@ def fleet(repository):
     head = repository.head
     yield Repository(root=repository.work)
     git(repository.work, "reset", "--hard", head)
-    git(repository.work, "clean", "--force")
+    git(repository.work, "clean", "--force", "-d")
 
 
 def content(fleet):
-    return (fleet.root / "fleet/lab.yaml").read_bytes()
+    return {path: path.read_bytes() for path in fleet.root.glob("fleet/**/lab.yaml")}
 
 
 def test_set_and_remove_can_be_repeated_and_keep_the_override_of_another_team(fleet):
@@ -108,7 +108,7 @@ def test_removal_for_the_wrong_team_names_the_existing_override(fleet):
 def test_unmerged_commit_is_refused(fleet):
     commit = git(fleet.root, "commit-tree", "HEAD^{tree}", "-p", "HEAD", "-m", "Draft").strip()
     assert "merge" in novacron(fleet, *SHOP, f"--commit={commit}").stderr
-    assert b"overrides" not in content(fleet)
+    assert git(fleet.root, "status", "--porcelain") == ""
 
 
 def test_one_of_several_environments_must_be_selected(fleet):
@@ -126,7 +126,8 @@ def test_without_the_hub_the_error_has_a_git_command_that_lists_the_releases(fle
 
 def test_removal_warns_until_the_bad_release_is_reverted(fleet):
     novacron_output(fleet, *SHOP, "--commit=HEAD^")
-    git(fleet.root, "commit", "--all", "--message=Roll back")
+    git(fleet.root, "add", "--all")
+    git(fleet.root, "commit", "--message=Roll back")
     assert "shop/uploads (added)" in novacron(fleet, *SHOP, "--remove", "--dry-run").stderr
     git(fleet.root, "revert", "--no-edit", "HEAD^")
     assert novacron(fleet, *SHOP, "--remove").stderr == ""
@@ -188,4 +189,4 @@ def test_runbook_rolls_back_reverts_fixes_and_rejoins(tmp_path):
             assert "warning" not in runbook.run("--remove", region)
         runbook.deploy()
     assert git(repository.work, "status", "--porcelain") == ""
-    assert git(repository.work, "diff", before, "--", "fleet/lab.yaml") == ""
+    assert git(repository.work, "diff", before, "--", "fleet/lab.yaml", "fleet/overrides") == ""

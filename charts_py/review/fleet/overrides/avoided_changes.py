@@ -6,9 +6,10 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from charts_py.contract.accessors import text
+from charts_py.fleet.override_files import OverrideFile, written_commits
+from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.documents import parse_objects
-from charts_py.inputs.git import existing_commits, file_at, git_output, git_paths, read_at_commit, read_file
-from charts_py.inputs.yaml_loader import load_documents
+from charts_py.inputs.git import existing_commits, git_output, git_paths, read_at_commit, read_file
 from charts_py.review.change import Change, changes
 from charts_py.review.fleet.overrides.pins import RegionLayer
 
@@ -36,12 +37,14 @@ def _adding_commit(root: Path, base: str, place: RegionLayer, override: str) -> 
     if not existing_commits(root, [override]):
         return None
 
-    file = f"fleet/{place.environment}.yaml"
-    setting = ("argocd", "layers", place.layer, "overrides", place.region)
+    fleet_file = f"fleet/{place.environment}.yaml"
+    file = OverrideFile(environment=place.environment, layer=place.layer)
     oldest = None
-    for commit in git_output(root, "rev-list", "--first-parent", base, "--", file).split():
-        documents = load_documents(file_at(root, commit, file) or b"")
-        if not any(text(document.value, *setting) == override for document in documents):
+    for commit in git_output(root, "rev-list", "--first-parent", base, "--", fleet_file, file.path).split():
+        settings, entries = read_at_commit(root, commit, [fleet_file, file.path])
+        in_fleet_file = text(read_yaml(settings or b"", fleet_file).mapping, *file.fleet_key(place.region))
+        in_own_file = written_commits(read_yaml(entries or b"", file.path)).get(place.region)
+        if override not in (in_fleet_file, in_own_file):
             break
         oldest = commit
     return oldest
