@@ -85,16 +85,8 @@ def procedures() -> dict[str, Procedure]:
 def _databases(plain: Fleet) -> dict[str, Procedure]:
     page, upgrade = "guides/postgresql", "guides/upgrade-and-rollback"
     second = "[{name: eu-west-1, backup: {enabled: true, bucket: {name: backups-eu, region: eu-west-1}}}]"
-    source = edited(plain, shown(page, "postgresql: {}"), second)
-    pair = edited(source, shown(page, "replicaOf"))
-
-    standby_first = {**source, "regions": source["regions"][::-1]}
-    promoted = edited(standby_first, shown(page, "promotedFrom"))
-    rejoined = edited(
-        standby_first,
-        "postgresql: {}",
-        "[{name: us-east-1, postgresql: {replicaOf: eu-west-1, rebuilds: 1}}]",
-    )
+    source = edited(plain, shown(page, "backups-us-east-1"), second)
+    pair = edited(source, shown(page, "replicaOf: us-east-1"))
 
     old = edited(
         pair, "defaults: {postgresql: {image: 'ghcr.io/cloudnative-pg/postgresql:17.6-minimal-trixie'}}"
@@ -103,10 +95,8 @@ def _databases(plain: Fleet) -> dict[str, Procedure]:
     rebuilt = edited(old, "defaults: {postgresql: {rebuilds: 1}}")
     new_bucket = edited(source, "backup: {bucket: {name: replica}}")
     return {
-        "postgresql": follow(page, plain, "postgresql: {}", "work_mem", "restoreTo"),
-        "postgresql-failover": Procedure(
-            page=page, states=[source, pair, promoted, rejoined], waivers="backups-end"
-        ),
+        "postgresql": follow(page, plain, "backups-us-east-1", "work_mem", "restoreTo"),
+        "postgresql-standby": Procedure(page=page, states=[source, pair]),
         "lost-bucket": Procedure(page=page, states=[source, new_bucket], waivers="bucket is lost"),
         "major-upgrade": Procedure(page=upgrade, states=[old, new]),
         "failed-upgrade": Procedure(page=upgrade, states=[new, old], waivers="pg_upgrade failed"),
@@ -215,7 +205,7 @@ def _features(plain: Fleet) -> dict[str, Procedure]:
         ),
         "identity": follow(
             "getting-started/providers",
-            edited(plain, shown("guides/postgresql", "postgresql: {}")),
+            edited(plain, shown("guides/postgresql", "backups-us-east-1")),
             "identity:",
         ),
         "start-order": follow("guides/vm-failover", with_host, "machines:"),

@@ -62,7 +62,7 @@ SCENARIOS: Final[Mapping[str, Scenario]] = {
 """The scenarios that run against the deployed region, in this order. Each can also run alone.
 
 `certificates` is first, because the etcd members restart once, 15 minutes after their first certificate was
-issued. `standby` is last, because it stops the database of the region.
+issued. `standby` is last, because it makes the database of the region read-only.
 """
 
 DISASTERS: Final[Mapping[str, Callable[[lab.Lab, Report], None]]] = {

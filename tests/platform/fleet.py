@@ -17,6 +17,7 @@ from tests.platform import guides, images
 from tests.repository import Repository, git
 
 ENVIRONMENT, REGION = "production", "us-east-1"
+STANDBY: Final = "eu-west-1"
 TEAM_NAMESPACE: Final = "shop"
 
 _APP: Final = f"""\
@@ -92,6 +93,9 @@ class Fleet:
     def synth_and_push(self, message: str) -> str:
         """Run `novacron synth`, commit and push. Return the commit hash."""
         Repository(root=self.root).synth()
+        return self.push(message)
+
+    def push(self, message: str) -> str:
         git(self.root, "add", "--all")
         git(self.root, "commit", "--quiet", "--allow-empty", "-m", message)
         git(self.root, "push", "--quiet", "origin", BRANCH)

@@ -70,6 +70,18 @@ def _follow_guide(platform: Platform, target: str) -> str:
         for key in guides.settings("postgresql", "restoreTo")["postgresql"]:
             settings[key] = values[key]
     revision = platform.merge(f"Restore PostgreSQL to {target}")
+    recreate_cluster(platform)
+    if database.completed_backups(kubectl):
+        raise CheckError(
+            "the restored database already has a base backup, so the guide's last step is obsolete"
+        )
+    database.run_guide(kubectl, "kind: Backup")
+    return revision
+
+
+def recreate_cluster(platform: Platform) -> None:
+    """Run steps 3 to 6 of the restore procedure."""
+    kubectl = platform.kubectl
     wait = guides.command("postgresql", "git rev-parse")
     platform.argo.kubectl.shell(
         f"cd {shlex.quote(str(platform.fleet.root))}\n{wait}", seconds=TIMEOUT_SECONDS
@@ -77,9 +89,3 @@ def _follow_guide(platform: Platform, target: str) -> str:
     database.run_guide(kubectl, "ownerReferences")
     database.run_guide(kubectl, "delete cluster")
     database.run_guide(kubectl, "--for=create")
-    if database.completed_backups(kubectl):
-        raise CheckError(
-            "the restored database already has a base backup, so the guide's last step is obsolete"
-        )
-    database.run_guide(kubectl, "kind: Backup")
-    return revision

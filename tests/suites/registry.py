@@ -527,7 +527,7 @@ PLATFORM = [
         "zone-loss",
         "restore",
         "standby",
-        seconds=3180,
+        seconds=3780,
     ),
 ]
 """These parts of `make e2e-platform` share no cluster, so each passes, resumes and gets a CI job alone."""
