@@ -84,6 +84,27 @@ def branch_refs(branch: str) -> tuple[str, ...]:
     return f"{branch}@{{upstream}}", f"origin/{branch}", branch
 
 
+def merged_refs(root: Path, revision: str) -> list[str]:
+    """Return the refs whose commits count as merged into `revision`, the value of `argocd.revision`.
+
+    Every remote counts, because `origin` can be an outdated fork. The local branch can have unmerged commits,
+    so it counts only if it has no counterpart in its own remote or in `origin`.
+    """
+    usual = MAIN_BRANCHES if revision == "HEAD" else branch_refs(revision)
+    candidates = [usual]
+    for remote in git_output(root, "remote").split():
+        branches = [ref.removeprefix("origin/") for ref in usual if ref.startswith("origin/")]
+        candidates.append(tuple(f"refs/remotes/{remote}/{branch}" for branch in branches))
+
+    refs = []
+    for alternatives in candidates:
+        for ref in alternatives:
+            if run_git(root, "rev-parse", "--verify", "--quiet", "--end-of-options", ref).returncode == 0:
+                refs.append(ref)
+                break
+    return refs
+
+
 def file_at(root: Path, base: str, path: str) -> bytes | None:
     """Return a file's content at a commit, or None if the file does not exist there."""
     (content,) = read_at_commit(root, base, [path])

@@ -36,8 +36,10 @@ def commit_problem(root: Path, revision: str, directory: str, commit: str) -> st
 
     `revision` is the value of `argocd.revision`. `directory` is relative to the fleet's `root`.
     """
-    if problem := _history_problem(root, revision, commit):
-        return problem
+    return _history_problem(root, revision, commit) or _directory_problem(root, directory, commit)
+
+
+def _directory_problem(root: Path, directory: str, commit: str) -> str | None:
     if not git.git_paths(root, "ls-tree", "--name-only", commit, "--", f"{directory}/"):
         return f"commit {commit} has no directory {directory}; choose a commit that deploys this layer there"
     return None
@@ -51,27 +53,25 @@ def _history_problem(root: Path, revision: str, commit: str) -> str | None:
         advice = git.shallow_advice(root) or "run `git fetch`, or correct the hash"
         return f"unknown commit {commit}; {advice}"
 
-    branch = _synced_ref(root, revision)
-    if branch is None:
+    branches = git.merged_refs(root, revision)
+    if not branches:
         return f"cannot check that commit {commit} is merged, because this clone lacks {revision}; fetch it"
-    if git.run_git(root, "merge-base", "--is-ancestor", "--", commit, branch).returncode != 0:
-        advice = git.shallow_advice(root) or "merge it, run `git fetch`, and use the hash that it has there"
+    if not any(_contains(root, branch, commit) for branch in branches):
+        advice = (
+            git.shallow_advice(root) or "merge it, run `git fetch --all`, and use the hash that it has there"
+        )
         return f"commit {commit} is not merged into {revision}; {advice}"
     return None
 
 
-def _synced_ref(root: Path, revision: str) -> str | None:
-    """Return the ref that Argo CD syncs. The remote branch comes first, because it has no local commits."""
-    for ref in git.MAIN_BRANCHES if revision == "HEAD" else git.branch_refs(revision):
-        if git.run_git(root, "rev-parse", "--verify", "--quiet", "--end-of-options", ref).returncode == 0:
-            return ref
-    return None
+def _contains(root: Path, ref: str, commit: str) -> bool:
+    return git.run_git(root, "merge-base", "--is-ancestor", "--", commit, ref).returncode == 0
 
 
 def _has_history(root: Path, revision: str) -> bool:
     if git.find_git_root(root) is None or git.shallow_advice(root):
         return False
-    return _synced_ref(root, revision) is not None
+    return bool(git.merged_refs(root, revision))
 
 
 class Overrides:
@@ -109,10 +109,17 @@ class Overrides:
 
     def _read(self, layer: RegionLayer, commit: str) -> PinnedContent:
         revision = self._sources[layer.region.environment].environment.argocd.revision
-        if problem := commit_problem(self._root, revision, layer.directory, commit):
-            committed = self._deployed.applications.get(layer.directory)
+        committed = self._deployed.applications.get(layer.directory)
+        is_committed = committed is not None and committed.override == commit
+        if is_committed and git.find_git_root(self._root) and _contains(self._root, "HEAD", commit):
+            # The remote branches of a fork can be older than this override. The diff checks new overrides.
+            problem = _directory_problem(self._root, layer.directory, commit)
+        else:
+            problem = commit_problem(self._root, revision, layer.directory, commit)
+
+        if problem:
             error = self._error(layer, problem)
-            if committed is None or committed.override != commit or _has_history(self._root, revision):
+            if committed is None or not is_committed or _has_history(self._root, revision):
                 raise error
             # A shallow CI checkout must not fail every team's pull requests. The run that generated the
             # committed Application has validated the commit, and its grants are carried forward.
