@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import datetime
 import os
 from collections.abc import Iterable
 from dataclasses import replace
@@ -19,7 +18,9 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import SCHEMAS
 from charts_py.contract.settings.checks import Checks
+from charts_py.contract.waivers import utc_today
 from charts_py.fleet.read import read_fleet
+from charts_py.generated_files.override_change import validation_date
 from charts_py.resources.postgresql import postgresql
 from charts_py.synth.builder import Builder, BuildResult, with_custom_findings
 from charts_py.synth.placement import InvalidObjectError, user_manifests
@@ -138,7 +139,7 @@ def _without_waived(
     environment_waivers = [
         waiver for each in environments if each.name == region.environment for waiver in each.waivers
     ]
-    today = datetime.datetime.now(tz=datetime.UTC).date()
+    today = validation_date(Path(root or "."), environments, utc_today())
     # A waiver that is unused here may be needed by another region, so findings about waivers are dropped.
     return [
         each

@@ -6,6 +6,7 @@ A verdict is the effect and risks of the change to one object. If several fleet 
 
 from __future__ import annotations
 
+import datetime
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -22,7 +23,15 @@ from charts_py.causes.manifest_causes import ManifestCauses
 from charts_py.causes.setting_changes import ABSENT, SettingChange
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.repository import APP, ARGOCD, EDITOR_SCHEMA, GENERATED, containing_layer_directory
+from charts_py.contract.repository import (
+    APP,
+    ARGOCD,
+    EDITOR_SCHEMA,
+    GENERATED,
+    OVERRIDES,
+    containing_layer_directory,
+)
+from charts_py.contract.waivers import utc_today
 from charts_py.fleet.raw_file import RawFleetFile, read_raw_fleet_file
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.git import file_at, read_at_commit, read_file
@@ -34,6 +43,7 @@ from charts_py.review.renames import find_renames
 from charts_py.validation.finding import Cause
 
 if TYPE_CHECKING:
+    from charts_py.causes.override_entries import EditedEntry
     from charts_py.causes.replay import Replay
 
 UPGRADE: Final = "NovaCron upgrade"
@@ -125,6 +135,35 @@ class Sources:
             file = self.fleet_file(path.stem)
             waivers[path.stem] = file.waivers if file else ()
         return waivers
+
+    @cached_property
+    def waiver_date(self) -> datetime.date:
+        """The date on which a waiver must be valid. For a change of overrides, that is the last other merge.
+
+        An older waiver stays expired, because it could accept a danger that the override causes.
+        """
+        today = utc_today()
+        if not self.edits_overrides:
+            return today
+
+        from charts_py.generated_files.override_change import date_before_overrides
+
+        return min(today, date_before_overrides(self._root, self._base) or today)
+
+    @cached_property
+    def edits_overrides(self) -> bool:
+        edits = chain.from_iterable(fleet.edits for fleet in self.changed_fleet_files())
+        return bool(self.override_entries) or any(map(_has_overrides, edits))
+
+    @cached_property
+    def override_entries(self) -> list[EditedEntry]:
+        """The edits in `fleet/overrides/`. Any other change does not load their reader."""
+        if not any(path.startswith(f"{OVERRIDES}/") for path in self._paths):
+            return []
+
+        from charts_py.causes.override_entries import edited_entries
+
+        return list(edited_entries(self._root, self._base, self._paths))
 
     def with_causes(self, verdicts: Sequence[Verdict]) -> list[Verdict]:
         if self._has_app:
@@ -332,6 +371,11 @@ class Sources:
         if is_in_app_layer and not causes and not self._upgraded:
             for fleet in fleets:
                 causes += [fleet.cause(edit) for edit in fleet.edits if _configures_argocd(edit, segments)]
+
+        for entry in self.override_entries:
+            is_in_environment = entry.file.environment in segments or not segments & environments
+            if is_in_environment and segments.issuperset(entry.file.layer.split("/")):
+                causes.append(entry.cause)
         return causes or [self._fallback]
 
     def _fleet_causes(
@@ -419,6 +463,11 @@ def _differs_along(steps: Sequence[str | int], first: Any, second: Any) -> bool:
             break
         first, second = first.get(step, ABSENT), second.get(step, ABSENT)
     return bool(changes(first, second))
+
+
+def _has_overrides(edit: SettingChange) -> bool:
+    """The removal of the last override can remove any of its parent keys."""
+    return edit.path[:2] == ("argocd", "layers") and edit.path[3:4] in ((), ("overrides",))
 
 
 def _configures_argocd(edit: SettingChange, segments: set[str]) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 import sys
 import tempfile
@@ -27,6 +28,7 @@ from charts_py.ci.job import (
 from charts_py.contract.accessors import texts
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import APP
+from charts_py.generated_files.override_change import BASE_VARIABLE
 from charts_py.inputs.git import path_in_git_repository, run_git
 from charts_py.inputs.requirements import REQUIREMENTS
 from charts_py.review.report.github_comment import MAX_JOB_SUMMARY
@@ -38,7 +40,8 @@ _NO_TESTS_COLLECTED: Final = 5
 
 def check(job: Job) -> bool:
     """Check that the manifests are up to date, and show synth's warnings to the reviewers."""
-    result = novacron("synth", "--check", "--json", capture=True)
+    variables = {BASE_VARIABLE: job.base or ""}
+    result = novacron("synth", "--check", "--json", capture=True, variables=variables)
     passed = result.returncode == 0
     warnings = _read_warnings(result.stdout)
     if passed:
@@ -46,7 +49,8 @@ def check(job: Job) -> bool:
             print_output(f"warning: {warning}")
         print_output(f"The manifests are valid and up to date ({pluralize(len(warnings), 'warning')}).")
     else:
-        novacron("synth", "--check", "--all-warnings")  # This explains the failure in the log.
+        # This explains the failure in the log.
+        novacron("synth", "--check", "--all-warnings", variables=variables)
 
     if job.is_gitlab:
         # GitLab compares this report with the target branch's, and shows the new entries.
@@ -92,7 +96,7 @@ def _show_on_github(warnings: synth_warnings.SynthWarnings) -> None:
 def review(job: Job, fail_on: str) -> bool:
     """Evaluate the change and run the app's tests, after `check` has passed."""
     is_safe = _evaluate_change(job, fail_on)
-    return _run_app_tests() and is_safe
+    return _run_app_tests(job) and is_safe
 
 
 def _evaluate_change(job: Job, fail_on: str) -> bool:
@@ -122,9 +126,11 @@ def _exclude_gitlab_files() -> None:
         file.write(f"/.novacron-cache\n/{HTML_REPORT}\n/{CODE_QUALITY}\n")
 
 
-def _run_app_tests() -> bool:
+def _run_app_tests(job: Job) -> bool:
     if not Path(APP).exists():
         return True
     if subprocess.call([program("pip"), "install", "pytest"]) != 0:
         return False
-    return subprocess.call([sys.executable, "-m", "pytest", Path(APP).parent]) in (0, _NO_TESTS_COLLECTED)
+    variables = {**os.environ, BASE_VARIABLE: job.base or ""}
+    code = subprocess.call([sys.executable, "-m", "pytest", Path(APP).parent], env=variables)
+    return code in (0, _NO_TESTS_COLLECTED)

@@ -40,7 +40,7 @@ def review_generated(
     takeovers: Mapping[LiveKey, Takeover],
 ) -> Report:
     """Return the verdicts with their causes. A fleet without overrides reads no other commit than `base`."""
-    contexts = FleetContexts(root).of_regions
+    contexts = FleetContexts(root, sources.waiver_date).of_regions
     manifests = with_moved_files(root, files, destinations)
 
     if _has_overrides(destinations, sources):
@@ -66,7 +66,7 @@ def _has_overrides(destinations: Destinations, sources: Sources) -> bool:
     for revision in (destinations.before, destinations.after):
         if any(application.override for application in revision.deployed.applications.values()):
             return True
-    return any("overrides" in edit.path for fleet in sources.changed_fleet_files() for edit in fleet.edits)
+    return sources.edits_overrides
 
 
 def argocd_setting_risks(sources: Sources) -> Iterator[Risk]:
@@ -78,4 +78,4 @@ def argocd_setting_risks(sources: Sources) -> Iterator[Risk]:
 
             for find_risks in (weakened_project_risks, weakened_rollout_risks):
                 for risk in find_risks(fleet.environment, fleet.old_settings, fleet.new_settings):
-                    yield waive_fleet_risk(risk, fleet.environment, sources.waivers())
+                    yield waive_fleet_risk(risk, fleet.environment, sources.waivers(), sources.waiver_date)

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from charts_py.causes.verdicts import Sources
-from charts_py.commands.diff_waivers import waive_fleet_risk
+from charts_py.commands.diff_waivers import expired_waiver_notes, waive_fleet_risk
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.grouping import group_by
@@ -76,6 +76,7 @@ def review_with_overrides(
         not_evaluated=list(_missing_history(root, transitions.values())),
         risks=list(_override_risks(remaining, impacts, sources)),
         notes=[
+            *expired_waiver_notes(sources.waivers(), sources.waiver_date),
             *messages.hold_notes(remaining.values()),
             *messages.kept_notes(kept_from),
             *unchanged_image_notes(applied, tree),
@@ -98,6 +99,7 @@ def _new_overrides(
     for fleet in sources.changed_fleet_files():
         old = _written_overrides(fleet.environment, fleet.old_settings)
         added |= _written_overrides(fleet.environment, fleet.new_settings).items() - old.items()
+    added |= {(entry.directory, entry.commit) for entry in sources.override_entries if entry.commit}
     return sorted(added)
 
 
@@ -122,7 +124,9 @@ def _check_commit(root: Path, directory: str, commit: str, sources: Sources) -> 
         advice = shallow_advice(root) or "run git fetch, or set a merged commit with novacron override"
         problem = f"{commit!r} is not the full hash of a commit in this repository; {advice}"
     if problem:
-        raise UserError(f"fleet/{place.environment}.yaml: the override of {place}: {problem}")
+        files = [entry.file.path for entry in sources.override_entries if entry.directory == directory]
+        file = files[0] if files else f"fleet/{place.environment}.yaml"
+        raise UserError(f"{file}: the override of {place}: {problem}")
 
 
 def _with_causes(
@@ -160,8 +164,11 @@ def _changes_only_the_commit(verdict: Verdict) -> bool:
 def _override_edits(transition: Transition, sources: Sources) -> tuple[str, ...]:
     environment, region, layer = transition.place
     regions = (region,) if transition.edits_override else transition.old_pin.held_by
-    settings = [("argocd", "layers", layer, "overrides", name) for name in regions]
+    directories = [layer_directory(environment, name, layer) for name in regions]
+    if entries := [entry for entry in sources.override_entries if entry.directory in directories]:
+        return tuple(str(entry.cause) for entry in entries)
 
+    settings = [("argocd", "layers", layer, "overrides", name) for name in regions]
     for fleet in sources.changed_fleet_files():
         if fleet.environment == environment:
             # The removal of the last override can remove any of its parent keys.
@@ -197,7 +204,7 @@ def _override_risks(
     edited = [transitions[directory] for directory in impacts]
     for environment, group in group_by(edited, lambda each: each.place.environment).items():
         for risk in messages.override_risks(group, impacts):
-            yield waive_fleet_risk(risk, environment, sources.waivers())
+            yield waive_fleet_risk(risk, environment, sources.waivers(), sources.waiver_date)
 
 
 def _missing_history(root: Path, transitions: Iterable[Transition]) -> Iterator[NotEvaluated]:

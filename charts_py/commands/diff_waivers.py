@@ -34,11 +34,24 @@ def apply_waivers(verdict: Verdict, waivers: Waivers, today: datetime.date) -> V
     return waive_risks(verdict, waiver_lists, today)
 
 
-def waive_fleet_risk(risk: Risk, environment: str, waivers: Waivers) -> Risk:
+def waive_fleet_risk(risk: Risk, environment: str, waivers: Waivers, today: datetime.date) -> Risk:
     """Apply the waivers to a risk that has no object. A waiver names the fleet file instead."""
     candidates = map(read_waiver, waivers.get(environment, ()))
-    waiver = find_waiver(candidates, risk.rule.id, f"fleet/{environment}.yaml", today=utc_today())
+    waiver = find_waiver(candidates, risk.rule.id, f"fleet/{environment}.yaml", today=today)
     return risk.waived(waiver.expires, waiver.reason) if waiver else risk
+
+
+def expired_waiver_notes(waivers: Waivers, waiver_date: datetime.date) -> list[str]:
+    """Return a note for each waiver that applies only because `waiver_date` is in the past."""
+    notes = []
+    for environment, entries in sorted(waivers.items()):
+        for waiver in map(read_waiver, entries):
+            if waiver.is_expired(utc_today()) and not waiver.is_expired(waiver_date):
+                notes.append(
+                    f"The waiver of {waiver.rule} for {waiver.object} in fleet/{environment}.yaml expired on "
+                    f"{waiver.expires}. It still applies, because only overrides have changed since then."
+                )
+    return notes
 
 
 def _affected_environments(verdict: Verdict) -> set[str]:

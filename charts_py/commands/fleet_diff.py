@@ -51,7 +51,6 @@ def build_report(
     from charts_py.causes.verdicts import Sources
     from charts_py.commands.diff_generated import argocd_setting_risks, fleet_destinations, review_generated
     from charts_py.commands.diff_waivers import apply_waivers
-    from charts_py.contract.waivers import utc_today
     from charts_py.generated_files.hand_written_files import hand_written_files
     from charts_py.inputs.documents import is_manifest_file
     from charts_py.review.fleet.add_on_upgrades import with_upgrade_risks
@@ -73,8 +72,7 @@ def build_report(
     verdicts = with_upgrade_risks(generated.verdicts, root, base, comparison.paths)
     verdicts = _with_missing_image_entries(root, verdicts)
     waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
-    today = utc_today()
-    verdicts = [apply_waivers(verdict, waivers, today) for verdict in verdicts]
+    verdicts = [apply_waivers(verdict, waivers, sources.waiver_date) for verdict in verdicts]
 
     unused_inputs = _review_kustomizations(root, base, sources, fetch=fetch)
     app_risks = _app_file_risks(root, base, comparison.paths, sources)

@@ -20,6 +20,7 @@ from charts_py.fleet.databases.warnings import database_warnings
 from charts_py.fleet.empty_keys import empty_key_warnings
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.fleet.read import read_for_environment, read_sources
+from charts_py.generated_files.override_change import validation_date
 from charts_py.inputs.git import path_in_git_repository
 from charts_py.output import generator_version
 from charts_py.output.index import is_index
@@ -51,7 +52,7 @@ from charts_py.synth.session import BuildSession
 from charts_py.synth.shared_clusters import check_shared_add_ons, shares_a_cluster
 from charts_py.synth.team_image_warnings import team_image_warnings
 from charts_py.synth.unpinned_charts import unpinned_chart_warnings
-from charts_py.validation.checks.waivers import expiry_warnings
+from charts_py.validation.checks.waivers import expiry_warnings, tolerated_expiries
 from charts_py.validation.finding import Finding
 from charts_py.validation.warnings import find_images, has_self_signed_agents, image_warnings, store_facts
 
@@ -85,7 +86,12 @@ def run_pipeline(
     wait_for_cdk8s()
     commit_overrides = Overrides(request.root, sources, committed.deployed)
     session = session or BuildSession(request.root)
-    tree, failures = _build(request, progress, environments, committed, commit_overrides, session)
+    waiver_date = request.today
+    if not request.forget_removed:
+        waiver_date = validation_date(request.root, environments, request.today)
+    tree, failures = _build(
+        replace(request, today=waiver_date), progress, environments, committed, commit_overrides, session
+    )
     unusable = (*unusable, *failures)
     if unusable and shares_a_cluster(request.environment, sources, committed.deployed):
         # Without its neighbor, an object that has moved there would look removed, and would be pruned.
@@ -107,6 +113,7 @@ def run_pipeline(
     selected_warnings = [finding for finding in tree.warnings if blocks(finding, request.environment)]
     warnings = RunWarnings(
         skipped_steps=[
+            *(tolerated_expiries(environments, request.today) if waiver_date != request.today else ()),
             *installation_warnings,
             *sorted(commit_overrides.warnings),
             *skipped_validation_warnings(request.root),

@@ -3,6 +3,7 @@
 import yaml
 
 from tests.fakes.reviewed_change import manifest
+from tests.in_process_cli import novacron_output
 from tests.repository import git
 from tests.review.small_fleet import FLEET, SmallFleet
 
@@ -55,6 +56,28 @@ class OverriddenFleet(SmallFleet):
         layer = "app/shop" if self._file()["applications"] == "separate" else "core"
         self.set_argocd(layers={layer: {"overrides": commits}} if commits else None)
         self.set_objects()
+
+    def run_override(self, action, team="shop", region="west"):
+        """Run `novacron override` and synth, and return the warnings of synth."""
+        novacron_output(self, "override", f"--layer=app/{team}", f"--region={region}", action)
+        return self.set_objects()
+
+    def add_waiver(self, rule, name, expires):
+        file = self._file()
+        waiver = {"rule": rule, "object": name, "reason": "planned", "expires": expires}
+        file["waivers"] = [*file.get("waivers", ()), waiver]
+        self.write({FLEET: yaml.safe_dump(file)})
+
+    @classmethod
+    def with_expired_waiver(cls, root):
+        """The last commit is the shop's bad release. Since then, a waiver of the other team has expired."""
+        fleet = cls.with_layout(root)
+        secret = manifest("Secret", "key", {"stringData": {"key": "example"}}, namespace="payments")
+        fleet.add_waiver("secret-in-plain-text", "Secret payments/key", "2999-01-01")
+        fleet.set_objects(shop=[settings(2)], payments=[secret])
+        fleet.change(FLEET, "2999-01-01", "2020-01-01")
+        fleet.commit()
+        return fleet
 
 
 def effects(report):

@@ -342,3 +342,16 @@ def test_comment_shows_a_rollback_to_an_old_commit(top, runner):
     report = runner.run()["report"]
     assert report.result == "success", report.log
     assert "shop/settings</code>: <b>patched in place</b> in <code>lab/west</code>" in report.file("comment")
+
+
+@pytest.mark.long(seconds=30)
+def test_expired_waiver_does_not_block_an_override_or_its_merge(top, runner):
+    add_fleet(top, ".")
+    shutil.rmtree(top / "fleet")
+    fleet = OverriddenFleet.with_expired_waiver(top)
+    fleet.run_override("--commit=HEAD^")
+    fleet.commit()
+
+    assert results(runner) == ["success", "success"]
+    assert "expired on 2020-01-01" in runner.comments[-1]["body"]
+    assert runner.run("push")["manifests"].result == "success"

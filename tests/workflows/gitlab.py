@@ -163,7 +163,9 @@ class Pipeline:
             write_program(run.temp / "programs" / name, script)
         project = run.temp / "project"
         git(run.temp, "init", "--quiet", "project")
-        git(project, "fetch", "--quiet", self.repository.as_uri(), "HEAD")
+        # GitLab fetches the branches only for a complete clone.
+        branches = ["+refs/heads/*:refs/remotes/origin/*"] if job["variables"]["GIT_DEPTH"] == "0" else []
+        git(project, "fetch", "--quiet", self.repository.as_uri(), "HEAD", *branches)
         if job["variables"].get("GIT_CHECKOUT") != "false":
             git(project, "checkout", "--quiet", variables["CI_COMMIT_SHA"])
         environment = {

@@ -12,6 +12,7 @@ from charts_py.review.report.github_comment import HEADING, markdown
 from charts_py.starter.pipelines import GITLAB_JOBS, GITLAB_PIPELINE, WORKFLOW
 from tests.in_process_cli import novacron_output
 from tests.repository import Repository, git
+from tests.review.overridden_fleet import OverriddenFleet
 from tests.review.pull_requests import commit
 from tests.workflows.gitlab import BOT, NotesApi, Pipeline
 from tests.workflows.runner import fake_novacron
@@ -255,3 +256,19 @@ def test_tests_of_the_app_decide_the_review(fleet, quick_pipeline, test, result)
     write(fleet, "fleet/app/main.py", "")
     commit_file(fleet, "fleet/app/test_app.py", test)
     assert results(quick_pipeline.run()) == {**PASSED, "review": result}
+
+
+@pytest.mark.long(seconds=40)
+def test_expired_waiver_blocks_only_a_merge_request_with_more_than_overrides(top, pipeline):
+    novacron_output(Repository(root=top), "init", ".", "--ci", "gitlab", "--no-runtime")
+    (top / "requirements.txt").write_text("novacron-cli[synth]==base\n")
+    shutil.rmtree(top / "fleet")
+    fleet = OverriddenFleet.with_expired_waiver(top)
+    fleet.run_override("--commit=HEAD^")
+    fleet.commit()
+
+    jobs = pipeline.run()
+    assert results(jobs) == PASSED
+    assert "expired on 2020-01-01" in jobs["novacron-manifests"].log
+    assert results(pipeline.run(None)) == {"manifests": "success", "review": "success"}
+    assert results(pipeline.run("HEAD~2"))["manifests"] == "failure"

@@ -43,7 +43,7 @@ class LayerSettings:
     project: Mapping[str, Any] = setting("Patch for the layer's AppProject.", default_factory=dict)
     overrides: Mapping[str, str] = setting(
         "The commit that the layer runs in a region, regardless of the order and the soak, by region. "
-        "`novacron override` writes it.",
+        "`novacron override` writes the same entries to `fleet/overrides/` instead.",
         default_factory=dict,
     )
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Sequence
 from functools import cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from charts_py.contract.repository import ARGOCD, SCHEMAS
-from charts_py.contract.waivers import find_waiver, utc_today
+from charts_py.contract.waivers import find_waiver
 from charts_py.fleet.problem import FleetError
 from charts_py.review.breakage.context import ValidationContext
 
@@ -22,7 +23,8 @@ if TYPE_CHECKING:
 class FleetContexts:
     """Reads a fleet file only when a change needs validating, because loading its classes is slow."""
 
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, today: datetime.date) -> None:
+        self._today = today
         self._root = root
         self._environments = cache(self._read)
 
@@ -42,7 +44,7 @@ class FleetContexts:
                     if region.path == path:
                         version = region.kubernetes
                         external += externals(region)
-                        acceptors.append(partial(_is_accepted, environment, region))
+                        acceptors.append(partial(_is_accepted, environment, region, self._today))
 
         return ValidationContext(
             external=external,
@@ -60,7 +62,7 @@ class FleetContexts:
             return ()  # The risk manifests-outdated reports an invalid fleet file.
 
 
-def _is_accepted(environment: Environment, region: Region, finding: Finding) -> bool:
+def _is_accepted(environment: Environment, region: Region, today: datetime.date, finding: Finding) -> bool:
     if region.checks.rules.get(finding.rule) == "ignore":
         return True
-    return find_waiver(environment.waivers, finding.rule, str(finding.object), today=utc_today()) is not None
+    return find_waiver(environment.waivers, finding.rule, str(finding.object), today=today) is not None

@@ -20,7 +20,7 @@ RULES: Final = (
     Rule(
         EXPIRED,
         RuleSeverity.ERROR,
-        "No waiver has expired. An expired waiver no longer suppresses its findings.",
+        "No waiver has expired. An expired waiver suppresses its findings only in a change of overrides.",
     ),
     Rule(UNUSED, RuleSeverity.ERROR, "Every waiver matches a finding."),
 )
@@ -117,6 +117,20 @@ def expiry_warnings(environment: Environment, today: datetime.date) -> list[str]
         if waiver.rule not in RISK_DOCS
         and not waiver.is_expired(today)
         and waiver.is_expired(today + EXPIRY_NOTICE)
+    ]
+
+
+def tolerated_expiries(environments: Sequence[Environment], today: datetime.date) -> list[str]:
+    """Return a warning for each expired waiver that a change of overrides still applies."""
+    return [
+        (
+            f"fleet/{environment.name}.yaml: the waiver of {waiver.rule} for {waiver.object} expired on "
+            f"{waiver.expires}. It still applies, because only overrides have changed. Any other change "
+            "fails until you renew the waiver, or fix the finding and remove the waiver"
+        )
+        for environment in environments
+        for waiver in environment.waivers
+        if waiver.rule not in RISK_DOCS and waiver.is_expired(today)
     ]
 
 
