@@ -23,6 +23,8 @@ from charts_py.fleet.read import read_fleet
 from charts_py.generated_files.override_change import validation_date
 from charts_py.resources.postgresql import postgresql
 from charts_py.synth.builder import Builder, BuildResult, with_custom_findings
+from charts_py.synth.grant_history import recorded_grants
+from charts_py.synth.kept_grants import without_revoking_patches
 from charts_py.synth.placement import InvalidObjectError, user_manifests
 from charts_py.synth.region_build import region_findings
 from charts_py.synth.shared_clusters import generated_neighbors, with_neighbors
@@ -105,6 +107,8 @@ def check(
             findings = [*region_findings(app.region, built, schemas), *built.custom_findings]
             neighbors = generated_neighbors(app.region, Path(root or "."))
             findings = with_neighbors(findings, app.region, built, neighbors, schemas)
+            removed = recorded_grants(Path(root or "."), app.region.path)
+            findings = without_revoking_patches(findings, app.region, removed)
             findings = _without_waived(findings, app.region, root)
         else:
             _, manifests = user_manifests(synthesize(app), [], kubernetes, schemas)

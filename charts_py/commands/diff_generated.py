@@ -6,11 +6,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from charts_py.causes.verdicts import Sources
-from charts_py.commands.diff_waivers import waive_fleet_risk
+from charts_py.commands.diff_waivers import waive_fleet_risk, waive_fleet_risks
 from charts_py.generated_files.destination_files import read_destinations, with_moved_files
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.inputs.git import file_at, read_file
+from charts_py.review.fleet.access_changes import Manifests, access_risks
 from charts_py.review.fleet.files import other_files, review_files
 from charts_py.review.fleet.takeovers import LiveKey, Takeover
 from charts_py.review.fleet.unchanged_images import unchanged_image_notes
@@ -55,8 +56,11 @@ def review_generated(
 
     tree = WorkingTree(root)
     verdicts = sources.with_causes(review_files(manifests, tree, destinations, takeovers, contexts))
+    changed = Manifests(manifests, tree)
+    access = access_risks(root, destinations, in_git=changed, synced=changed)
     return Report(
         verdicts=verdicts,
+        risks=waive_fleet_risks(access, sources),
         other_files=other_files(files, verdicts),
         notes=unchanged_image_notes(verdicts, tree),
     )

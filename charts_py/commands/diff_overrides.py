@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from charts_py.causes.verdicts import Sources
-from charts_py.commands.diff_waivers import expired_waiver_notes, waive_fleet_risk
+from charts_py.commands.diff_waivers import expired_waiver_notes, waive_fleet_risk, waive_fleet_risks
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.grouping import group_by
@@ -18,6 +18,7 @@ from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.inputs.git import existing_commits, shallow_advice
+from charts_py.review.fleet.access_changes import Manifests, access_risks
 from charts_py.review.fleet.files import other_files
 from charts_py.review.fleet.overrides import messages
 from charts_py.review.fleet.overrides.applications import without_mechanism
@@ -70,11 +71,13 @@ def review_with_overrides(
         if transition.edits_override:
             impacts[directory] = _impact(root, base, transition, review, changes_objects=directory in changed)
 
+    in_git = Manifests(files, WorkingTree(root))
+    access = access_risks(root, destinations, in_git=in_git, synced=Manifests(effective.applied, tree))
     return Report(
         verdicts=_with_causes(shown, transitions, sources),
         other_files=other_files(edited, [*applied, *kept]),
         not_evaluated=list(_missing_history(root, transitions.values())),
-        risks=list(_override_risks(remaining, impacts, sources)),
+        risks=[*waive_fleet_risks(access, sources), *_override_risks(remaining, impacts, sources)],
         notes=[
             *expired_waiver_notes(sources.waivers(), sources.waiver_date),
             *messages.hold_notes(remaining.values()),

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from charts_py.causes.verdicts import Sources
 from charts_py.contract import labels
 from charts_py.contract.accessors import text
 from charts_py.contract.repository import ARGOCD
@@ -39,6 +40,15 @@ def waive_fleet_risk(risk: Risk, environment: str, waivers: Waivers, today: date
     candidates = map(read_waiver, waivers.get(environment, ()))
     waiver = find_waiver(candidates, risk.rule.id, f"fleet/{environment}.yaml", today=today)
     return risk.waived(waiver.expires, waiver.reason) if waiver else risk
+
+
+def waive_fleet_risks(risks: Mapping[str, Sequence[Risk]], sources: Sources) -> list[Risk]:
+    """Apply `waive_fleet_risk` to the risks of each environment."""
+    waived = []
+    for environment, own_risks in risks.items():
+        for risk in own_risks:
+            waived.append(waive_fleet_risk(risk, environment, sources.waivers(), sources.waiver_date))
+    return waived
 
 
 def expired_waiver_notes(waivers: Waivers, waiver_date: datetime.date) -> list[str]:

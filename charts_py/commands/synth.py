@@ -54,7 +54,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--forget-removed",
         action="store_true",
         help="narrow the AppProjects, and delete the emptied Applications, that let Argo CD prune what "
-        "earlier commits removed. Use it after every region has synced those commits",
+        "earlier commits removed, and revoke the access that teams no longer declare. "
+        "Use it after every region has synced those commits",
     )
     parser.add_argument(
         "--ignore-pin",

@@ -53,6 +53,9 @@ EMPTIED_FILE: Final = "emptied.txt"
 missing.
 """
 
+GRANTS_FILE: Final = "grants.txt"
+"""In `core/app/CHART/`: the access that the chart no longer declares, and whether it is kept or revoked."""
+
 HELM_RECORD_SUFFIX: Final = ".helm"
 """Only 3.5.0 wrote these files. They can contain credentials, so no report shows them."""
 

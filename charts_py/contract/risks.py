@@ -27,10 +27,25 @@ class RiskRule(Enum):
         "An access control of the fleet, such as `api.signOn`, `consensus.rights` or a list of networks, is "
         "turned off. If it only allows more than before, this is a warning.",
     )
+    ACCESS_KEPT = (
+        "access-kept",
+        WARNING,
+        "A database user or network access that a team no longer declares stays in force.",
+    )
     ACCESS_LEFT = (
         "access-left",
         DANGER,
         "An object that grants access is removed from Git but stays in force in the cluster.",
+    )
+    ACCESS_MISSING = (
+        "access-missing",
+        WARNING,
+        "A new override runs a release that needs a database user or network access that the region lacks.",
+    )
+    ACCESS_REVOKED = (
+        "access-revoked",
+        WARNING,
+        "A team loses a database user or network access, whichever release it runs.",
     )
     ADMISSION_WEAKENED = (
         "admission-weakened",

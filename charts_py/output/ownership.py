@@ -10,7 +10,14 @@ from __future__ import annotations
 import os
 from typing import Final
 
-from charts_py.contract.repository import ARGOCD, EMPTIED_FILE, FORGOTTEN_FILE, SOURCE_MAP_FILE, is_moved_copy
+from charts_py.contract.repository import (
+    ARGOCD,
+    EMPTIED_FILE,
+    FORGOTTEN_FILE,
+    GRANTS_FILE,
+    SOURCE_MAP_FILE,
+    is_moved_copy,
+)
 from charts_py.inputs.documents import parse_objects
 from charts_py.output.file_names import identity_of_file
 
@@ -44,7 +51,7 @@ def identifies_itself(path: str, content: bytes | None) -> bool:
 
     if path.startswith(f"{ARGOCD}/"):
         return path == f"{ARGOCD}/{FORGOTTEN_FILE}"
-    if is_moved_copy(path) or path.rpartition("/")[2] in (EMPTIED_FILE, SOURCE_MAP_FILE):
+    if is_moved_copy(path) or path.rpartition("/")[2] in (EMPTIED_FILE, GRANTS_FILE, SOURCE_MAP_FILE):
         return True
     return list(parse_objects(content) or ()) == [identity_of_file(path)]
 

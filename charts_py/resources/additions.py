@@ -133,9 +133,13 @@ def is_omitted(region: Region, component: str, manifest: Manifest) -> bool:
     objects.
     """
     identity = ObjectId.of(manifest)
-    return _deletes(_patches(region, identity)) or (
+    return is_deleted_by_patch(region, identity) or (
         component != USER_COMPONENT and str(identity) in region.existing
     )
+
+
+def is_deleted_by_patch(region: Region, target: ObjectId) -> bool:
+    return _deletes(_patches(region, target))
 
 
 def _patches(region: Region, target: ObjectId) -> list[Mapping[str, Any]]:

@@ -24,6 +24,7 @@ from charts_py.output.file_names import identity_of_file
 from charts_py.resources.argocd.deployed import HUB, Deployed, combined
 from charts_py.resources.argocd.projects import Grants
 from charts_py.synth.generated_version import Version, forgotten_on_disk, read_commit, read_disk
+from charts_py.synth.grant_history import GrantHistory, read_grant_history
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -39,6 +40,7 @@ class Committed:
     """The versions that the next commit replaces: its parents, and its merge bases."""
     last_removed: Version | None = None
     """The parent of the last commit, with only the files that the last commit removed."""
+    grants: GrantHistory = field(default_factory=GrantHistory)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -69,12 +71,15 @@ def read_committed(root: Path, branches: Collection[str], *, forget_removed: boo
 
     # Until `--forget-removed` is committed or discarded, its count is in the working tree.
     is_pending = bool(counts) and forgotten_on_disk(root) == forgotten + 1
-    if forget_removed or is_pending:
+    forgets = forget_removed or is_pending
+    if forgets:
         forgotten += 1
         parents = [_without_records(parent) for parent in history.parents]
         history = _History(parents=parents, merge_bases=history.merge_bases)
 
-    return _combine(history, forgotten)
+    earlier = list(filter(None, (*history.merge_bases, history.grandparent)))
+    grants = read_grant_history(history.parents, earlier, forgets=forgets)
+    return replace(_combine(history, forgotten), grants=grants)
 
 
 def forgotten_text(committed: Committed) -> bytes:

@@ -30,6 +30,8 @@ from charts_py.resources.argocd.layers import (
 from charts_py.resources.argocd.patches import refuse_unknown_layers
 from charts_py.synth.committed import Committed, forgotten_text
 from charts_py.synth.delete_hooks import refuse_delete_hooks
+from charts_py.synth.grant_history import missing_access_warnings
+from charts_py.synth.kept_grants import with_kept_grants, without_revoking_patches
 from charts_py.synth.overrides import Overrides
 from charts_py.synth.parallelism import region_processes
 from charts_py.synth.progress import Progress
@@ -121,7 +123,15 @@ def build_tree(
     results = session.build_regions(regions, progress)
     builds = {path: result.built for path, result in results.items()}
     findings_by_cluster = _findings_with_neighbors(regions, results, session)
-    fleet = _BuiltFleet(environments=environments, regions=regions, builds=builds)
+
+    by_name = {environment.name: environment for environment in environments}
+    written = {}
+    for region in regions:
+        path = region.path
+        kept = with_kept_grants(by_name[region.environment], region, builds[path], committed.grants)
+        written[path] = kept.built
+        findings_by_cluster[path] = without_revoking_patches(findings_by_cluster[path], region, kept.revoked)
+    fleet = _BuiltFleet(environments=environments, regions=regions, builds=written)
 
     layers = _find_layers(fleet, committed, overrides)
     for finding in _placement_findings(fleet, layers):
@@ -131,6 +141,8 @@ def build_tree(
     removals = find_removals(layers, fleet.objects_by_file, committed)
     layers = _with_hooks_and_handovers(fleet, layers, committed, removals)
     layers = overrides.with_pinned_content(layers)
+    objects = {path: build.manifests for path, build in written.items()}
+    overrides.warnings.update(missing_access_warnings(session.root, layers, objects))
 
     argocd = _build_and_check_argocd(fleet, layers, committed, session)
     findings_by_cluster[ARGOCD] = argocd.findings

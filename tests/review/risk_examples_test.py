@@ -20,6 +20,7 @@ from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.fleet.files import review_files
 from charts_py.review.rule_registry import Event, Rule, load_rule_modules, rules_for
 from tests.argocd_repository.manifests import ManifestRepository, application
+from tests.fakes.granted_fleet import forget_access, remove_access, roll_back_without_access
 from tests.fakes.manifest_changes import CASES, ROOT, lookup, reported_risks
 from tests.fakes.reviewed_change import manifest, ratings, workload
 from tests.fakes.risky_changes import RISKY, verdict
@@ -118,6 +119,9 @@ def join_the_mesh(_):
 
 
 FLEET_EXAMPLES = {
+    "access-kept": lambda root: risks(remove_access(root).report()),
+    "access-missing": lambda root: risks(roll_back_without_access(root).report()),
+    "access-revoked": lambda root: risks(forget_access(root).report()),
     "application-changed": move_to_another_layer,
     "data-deleted": read_api_tokens_from_a_store,
     "image-not-promoted": release_to_production_first,

@@ -17,6 +17,7 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import (
     ARGOCD,
     FORGOTTEN_FILE,
+    GRANTS_FILE,
     HELM_RECORD_SUFFIX,
     containing_layer_directory,
     is_moved_copy,
@@ -45,7 +46,7 @@ from charts_py.review.unified_diff import Line, text_diff
 
 _Contexts = Callable[[Sequence[str]], ValidationContext | None]
 
-_BOOKKEEPING_FILES: Final = (INDEX_NAME, FORGOTTEN_FILE)
+_BOOKKEEPING_FILES: Final = (INDEX_NAME, FORGOTTEN_FILE, GRANTS_FILE)
 
 _COPY_DROPPED: Final = Risk(
     RiskRule.RECORD_DROPPED,

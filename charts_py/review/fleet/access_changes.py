@@ -1,0 +1,160 @@
+"""Report whether a change keeps or revokes a team's access, and whether an override lacks access."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from enum import Enum
+from functools import cache, partial
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from charts_py.contract import names
+from charts_py.contract.grouping import group_by
+from charts_py.contract.program.wording import join_truncated
+from charts_py.contract.risks import RiskRule
+from charts_py.generated_files import access_grants
+from charts_py.generated_files.access_grants import Grant, Owner, State
+from charts_py.generated_files.destinations import Destinations
+from charts_py.generated_files.git_tree import ChangedFile
+from charts_py.inputs.git import git_paths, read_at_commit
+from charts_py.review.model import ManifestLookup, Risk
+
+_MAX_REGIONS: Final = 3
+_REVOKE: Final = (
+    "to revoke one now, add its name to patches in the fleet file, with the value {$patch: delete}"
+)
+
+
+class _Outcome(Enum):
+    KEPT = Risk(
+        RiskRule.ACCESS_KEPT,
+        "{layer} no longer declares this access, which is kept for earlier releases until you run novacron "
+        "synth --forget-removed",
+        _REVOKE,
+    )
+    UNDECLARED = Risk(
+        RiskRule.ACCESS_KEPT,
+        "{layer} gains access that it does not declare, because an earlier commit had it",
+        _REVOKE,
+    )
+    DELAYED = Risk(
+        RiskRule.ACCESS_KEPT,
+        "{layer} has access that is revoked in Git, because core is overridden or held",
+        "remove the override of core, or set it to a commit that has the revocation",
+    )
+    REVOKED = Risk(
+        RiskRule.ACCESS_REVOKED,
+        "this access of {layer} is revoked when core syncs, and a rollback of {layer} does not restore it",
+        "make sure that no region runs a release that should still have it",
+    )
+    MISSING = Risk(RiskRule.ACCESS_MISSING, access_grants.MISSING_ACCESS, access_grants.RESTORE_ADVICE)
+
+
+class _Change(NamedTuple):
+    outcome: _Outcome
+    owner: Owner
+    grant: Grant
+
+
+class Manifests(NamedTuple):
+    """The changed files, and all objects after the change."""
+
+    files: Sequence[ChangedFile]
+    lookup: ManifestLookup
+
+
+def access_risks(
+    root: Path, destinations: Destinations, *, in_git: Manifests, synced: Manifests
+) -> Mapping[str, list[Risk]]:
+    """Return the risks by environment. `synced` differs from `in_git` in overridden and held layers."""
+    changes = [
+        *_newly_kept(in_git.files),
+        *_revocations(destinations, in_git, synced),
+        *_missing_for_overrides(root, destinations, synced.lookup),
+    ]
+    by_environment = group_by(changes, lambda change: change.owner.environment)
+    return {environment: list(_risks(group)) for environment, group in by_environment.items()}
+
+
+def _newly_kept(files: Sequence[ChangedFile]) -> Iterator[_Change]:
+    for owner, own_files in _by_owner(files).items():
+        added = _difference(own_files).added
+        for file in own_files:
+            if file.path != owner.record_path:
+                continue
+            before = access_grants.parse_record(file.old)
+            for grant, state in access_grants.parse_record(file.new).items():
+                if state is State.KEPT and before.get(grant) is not State.KEPT:
+                    yield _Change(_Outcome.UNDECLARED if grant in added else _Outcome.KEPT, owner, grant)
+
+
+def _revocations(destinations: Destinations, in_git: Manifests, synced: Manifests) -> Iterator[_Change]:
+    desired = cache(partial(_in_force, in_git.lookup))
+    actual = cache(partial(_in_force, synced.lookup))
+    git_files, synced_files = _by_owner(in_git.files), _by_owner(synced.files)
+
+    for owner in sorted({*git_files, *synced_files}):
+        if destinations.after.deployed.application_of(owner.record_path) is None:
+            continue  # Nothing is pruned, and `access-left` reports that.
+        applied = _difference(synced_files.get(owner, ()))
+        for grant in applied.removed:
+            if grant not in actual(owner.region):
+                yield _Change(_Outcome.REVOKED, owner, grant)
+        for grant in _difference(git_files.get(owner, ())).removed | applied.added:
+            if grant in actual(owner.region) and grant not in desired(owner.region):
+                yield _Change(_Outcome.DELAYED, owner, grant)
+
+
+def _missing_for_overrides(
+    root: Path, destinations: Destinations, lookup: ManifestLookup
+) -> Iterator[_Change]:
+    """Only new overrides count, so that an older one does not appear in other teams' reports."""
+    for directory, application in destinations.after.deployed.applications.items():
+        previous = destinations.before.deployed.applications.get(directory)
+        commit, owner = application.override, Owner.of_application(directory)
+        if not commit or (previous and previous.override == commit) or not names.is_chart_layer(owner.layer):
+            continue
+
+        paths = git_paths(root, "ls-tree", "--name-only", commit, "--", f"{owner.directory}/")
+        files = dict(zip(paths, read_at_commit(root, commit, paths), strict=True))
+        for grant in access_grants.declared_grants(owner, files) - _in_force(lookup, owner.region):
+            yield _Change(_Outcome.MISSING, owner, grant)
+
+
+def _by_owner(files: Iterable[ChangedFile]) -> dict[Owner, list[ChangedFile]]:
+    groups = group_by(files, lambda file: access_grants.owner_of(file.path))
+    return {owner: group for owner, group in groups.items() if owner is not None}
+
+
+class _Difference(NamedTuple):
+    added: set[Grant]
+    removed: set[Grant]
+
+
+def _difference(files: Iterable[ChangedFile]) -> _Difference:
+    old: set[Grant] = set()
+    new: set[Grant] = set()
+    for file in files:
+        old |= access_grants.grants_in_file(file.path, file.old)
+        new |= access_grants.grants_in_file(file.path, file.new)
+    return _Difference(added=new - old, removed=old - new)
+
+
+def _in_force(lookup: ManifestLookup, region: str) -> set[Grant]:
+    grants: set[Grant] = set()
+    for kind in access_grants.GROUP_BY_KIND:
+        grants |= access_grants.grants_in(lookup.of_kind(region, kind))
+    return grants
+
+
+def _risks(changes: Iterable[_Change]) -> Iterator[Risk]:
+    """Yield one risk for all regions in which a chart's grants have the same outcome."""
+    regions: dict[Risk, list[str]] = {}
+    for (outcome, owner), group in group_by(changes, lambda each: (each.outcome, each.owner)).items():
+        grants = access_grants.listed(change.grant for change in group)
+        consequence = f"{outcome.value.consequence.format(layer=owner.layer)}: {grants}"
+        regions.setdefault(replace(outcome.value, consequence=consequence), []).append(owner.region)
+
+    for risk, affected in regions.items():
+        yield replace(risk, consequence=f"in {join_truncated(affected, _MAX_REGIONS)}, {risk.consequence}")

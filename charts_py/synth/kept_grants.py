@@ -1,0 +1,160 @@
+"""Keep the access that a chart no longer declares, because a region can still run an earlier release. No I/O.
+
+The files of a kept grant do not change, so the cluster sees no update and generates no new password.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, NamedTuple
+
+from charts_py.contract.grouping import group_by
+from charts_py.contract.manifest import ObjectId
+from charts_py.contract.region import Region
+from charts_py.contract.repository import APP, GENERATED, path_in_region
+from charts_py.contract.settings.additions import patch_keys
+from charts_py.contract.settings.environment import Environment
+from charts_py.generated_files import access_grants
+from charts_py.generated_files.access_grants import Grant, Owner, State
+from charts_py.output.canonical import provenance_header, to_yaml
+from charts_py.output.file_names import file_name
+from charts_py.resources.additions import is_deleted_by_patch
+from charts_py.synth.grant_history import CommittedGrant, GrantFile, GrantHistory
+from charts_py.validation.checks.patches import UNMATCHED
+from charts_py.validation.finding import Finding
+
+if TYPE_CHECKING:
+    from charts_py.synth.builder import BuildResult
+
+
+class WithGrants(NamedTuple):
+    built: BuildResult
+    revoked: Sequence[Grant] = ()
+
+
+def with_kept_grants(
+    environment: Environment, region: Region, built: BuildResult, history: GrantHistory
+) -> WithGrants:
+    """Add the kept grants, and the record of each chart that has or had grants, to a region's files."""
+    if not (region.runtime and region.synced_by_argocd):
+        return WithGrants(built)
+
+    removed = list(_removed_grants(environment, region, built, history))
+    files, objects = dict(built.files), dict(built.objects)
+    for path, file in _kept_files(removed, built).items():
+        files[path], objects[path] = file.content, (file.manifest,)
+
+    by_owner = group_by(removed, lambda each: each.owner)
+    for owner in sorted({*by_owner, *_declaring_owners(region, built)}):
+        states = {each.grant: each.state for each in by_owner.get(owner, ())}
+        files[path_in_region(owner.record_path)] = access_grants.record_text(states)
+
+    revoked = [each.grant for each in removed if each.state is State.REVOKED]
+    return WithGrants(replace(built, files=files, objects=objects), revoked)
+
+
+def without_revoking_patches(
+    findings: Iterable[Finding], region: Region, grants: Iterable[Grant]
+) -> list[Finding]:
+    """Drop the findings that the patches that revoke these grants match no object."""
+    keys = set()
+    for grant in grants:
+        if _is_deleted_by_patch(region, grant):
+            for target in grant.patch_targets:
+                keys.update(patch_keys(region.patches, target))
+
+    return [
+        finding
+        for finding in findings
+        if finding.rule != UNMATCHED or f"{finding.object.kind}/{finding.object.name}" not in keys
+    ]
+
+
+def _declaring_owners(region: Region, built: BuildResult) -> Iterator[Owner]:
+    for path, manifests in built.objects.items():
+        owner = access_grants.owner_of(f"{GENERATED}/{region.path}/{path}")
+        if owner is not None and access_grants.grants_in(manifests):
+            yield owner
+
+
+def _removed_grants(
+    environment: Environment, region: Region, built: BuildResult, history: GrantHistory
+) -> Iterator[CommittedGrant]:
+    """Yield each earlier grant that the app no longer declares and that needs a record, in its new state."""
+    in_parents = history.in_parents.get(region.path, ())
+    in_earlier = history.in_earlier.get(region.path, ()) if region.separate_applications else ()
+    if not in_parents and not in_earlier:
+        return
+
+    declared = access_grants.grants_in(built.manifests)
+    namespaces = {ObjectId.of(manifest).namespace for manifest in built.manifests}
+    pinned = _pinned_layers(environment, history)
+    not_yet_removed = {each.grant for each in (*in_parents, *in_earlier) if each.state is State.DECLARED}
+
+    latest = _by_grant(in_parents)
+    for grant, committed in _by_grant(in_earlier).items():
+        latest.setdefault(grant, committed)
+
+    for grant, committed in latest.items():
+        if grant in declared:
+            continue
+        is_deleted = _is_deleted_by_patch(region, grant)
+        is_needed = grant in not_yet_removed or committed.owner.layer in pinned
+        if history.forgets and not is_needed and not is_deleted:
+            continue
+        is_revoked = (
+            is_deleted or committed.state is State.REVOKED or not _can_sync(region, grant, namespaces)
+        )
+        yield replace(committed, state=State.REVOKED if is_revoked else State.KEPT)
+
+
+def _by_grant(versions: Iterable[CommittedGrant]) -> dict[Grant, CommittedGrant]:
+    """Return the last version of each grant. A revocation on either side of a merge wins."""
+    return {each.grant: each for each in sorted(versions, key=lambda each: each.state is State.REVOKED)}
+
+
+def _pinned_layers(environment: Environment, history: GrantHistory) -> set[str]:
+    """Return the layers with an override in any region, because it can also hold the other regions."""
+    committed = {each.layer for each in history.pinned if each.environment == environment.name}
+    return committed | {name for name, settings in environment.argocd.layers.items() if settings.overrides}
+
+
+def _is_deleted_by_patch(region: Region, grant: Grant) -> bool:
+    return any(is_deleted_by_patch(region, target) for target in grant.patch_targets)
+
+
+def _can_sync(region: Region, grant: Grant, namespaces: Collection[str]) -> bool:
+    """Return False if the grant's service or controller is gone. Its objects would keep `core` unhealthy."""
+    if grant.namespace not in namespaces:
+        return False
+    if grant.kind != access_grants.ACCOUNT_KIND:
+        return grant.kind != access_grants.MESH_KIND or region.service_mesh.enabled
+    if region.secrets is None:
+        return False
+    if grant.name.startswith("redis."):
+        return region.redis is not None and bool(region.redis.users)
+    return region.postgresql is not None
+
+
+def _kept_files(removed: Sequence[CommittedGrant], built: BuildResult) -> dict[str, GrantFile]:
+    """Return the files of the kept grants, by their path in the region."""
+    kept = [each for each in removed if each.state is State.KEPT]
+    taken = set(map(ObjectId.of, built.manifests)) if kept else set()
+
+    files = {}
+    for committed in kept:
+        for file in committed.files:
+            is_policy = committed.grant.kind != access_grants.ACCOUNT_KIND
+            if is_policy and ObjectId.of(file.manifest) in taken:
+                file = _renamed(file, committed.grant.name)
+            identity = ObjectId.of(file.manifest)
+            if identity not in taken:
+                taken.add(identity)
+                files[f"{path_in_region(committed.owner.directory)}/{file_name(identity)}"] = file
+    return files
+
+
+def _renamed(file: GrantFile, name: str) -> GrantFile:
+    manifest = {**file.manifest, "metadata": {**file.manifest["metadata"], "name": name}}
+    return GrantFile(manifest=manifest, content=to_yaml(manifest, provenance_header(APP)))
