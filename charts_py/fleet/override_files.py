@@ -114,6 +114,11 @@ def _with_overrides(
     if document.problems and not is_blank:
         problems += document.problems
         return source
+    if not commits and document.root and document.root.value:
+        problems.append(
+            document.source.problem(document.root.mark, (), "expected entries of the form REGION: COMMIT")
+        )
+        return source
     if not commits:
         message = "the file lists no override; add an entry of the form REGION: COMMIT, or delete the file"
         problems.append(Problem(file=document.source.file, message=message))

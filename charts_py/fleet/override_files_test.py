@@ -54,6 +54,7 @@ def test_edits_keep_comments_and_other_settings(tmp_path, entry):
         (SHOP, f"east: [{A}]", "full commit hash"),
         (SHOP, f"north: {A}", "also has this override"),
         (SHOP, "# Nothing.\n", "lists no override"),
+        (SHOP, f"east:\u00a0{A}", "no-break space"),
         (SHOP, "- east", "REGION: COMMIT"),
         ("add-ons/lab.yaml", f"east: {A}", "chart version"),
         ("core/other.yaml", f"a: {A}", "needs Argo CD"),

@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, sequence, text
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.repository import ARGOCD, EDITOR_SCHEMA, FORGOTTEN_FILE, GENERATED, OVERRIDES
+from charts_py.contract.repository import ARGOCD, FORGOTTEN_FILE, GENERATED, OVERRIDES, STATE
 from charts_py.contract.risks import RISK_DOCS
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.yaml_reader import read_yaml
@@ -110,7 +110,7 @@ def _edit_of_file(top: Path, commit: str, path: str) -> _Edit:
     name = _path_in_fleet(top, path)
     if name.startswith(f"{OVERRIDES}/") and name.endswith(".yaml"):
         return _Edit.OVERRIDE
-    if name == EDITOR_SCHEMA:
+    if name.startswith(f"{STATE}/") or "/__pycache__/" in path:  # Git may not ignore them.
         return _Edit.ACCOMPANYING
     if name.startswith((f"{ARGOCD}/", f"{GENERATED}/")) and name != f"{ARGOCD}/{FORGOTTEN_FILE}":
         content = git.read_file(top / path) or git.file_at(top, commit, path)

@@ -1,12 +1,14 @@
 """Another team's override, an expired waiver or an outdated fork does not block an override."""
 
+import shutil
+
 import pytest
 
 from charts_py import RegionApp, check
 from charts_py.fleet.read import read_regions
 from tests.fakes.team_fleet import cluster_role
 from tests.in_process_cli import novacron, novacron_output
-from tests.repository import git
+from tests.repository import GIT_ENVIRONMENT, git, run_program
 from tests.review.overridden_fleet import VOLUME, OverriddenFleet, settings
 from tests.review.small_fleet import FLEET
 
@@ -124,6 +126,20 @@ def test_override_in_the_fleet_file_passes_while_the_main_branch_is_merged_in(tm
     assert TOLERATED in fleet.set_objects()
 
 
+def test_override_passes_in_both_fleets_of_a_repository_that_tracks_their_state(tmp_path):
+    fleet = OverriddenFleet.with_expired_waiver(tmp_path)
+    shutil.copytree(tmp_path / "fleet", tmp_path / "second/fleet")
+    second = OverriddenFleet(root=tmp_path / "second")
+    second.change(FLEET, "2020-01-01", "2999-01-01")
+    second.set_objects()
+    second.change(FLEET, "2999-01-01", "2020-01-01")
+    fleet.write({".gitignore": ""})
+    fleet.commit()
+
+    assert TOLERATED in fleet.run_override("--commit=HEAD")
+    assert TOLERATED in novacron_output(second, "synth", "--check")
+
+
 @pytest.mark.parametrize(("last_merge", "code"), [("2020-01-01", 0), ("2020-01-02", 1)])
 def test_waiver_of_a_danger_counts_if_it_was_valid_at_the_last_merge(tmp_path, monkeypatch, last_merge, code):
     fleet = OverriddenFleet.with_layout(tmp_path)
@@ -155,3 +171,19 @@ def test_overrides_work_in_the_clone_of_an_outdated_fork(tmp_path):
     clone.commit()
     refused = novacron(clone, "override", "--layer=app/shop", "--region=east", "--commit=HEAD")
     assert "is not merged" in refused.stderr
+
+
+def test_synth_repairs_the_conflict_of_a_revert_with_an_override(tmp_path):
+    fleet = OverriddenFleet.with_layout(tmp_path)
+    hook = settings(2)
+    hook["metadata"] |= {"name": "check", "annotations": {"argocd.argoproj.io/hook": "PostSync"}}
+    bad = fleet.release(shop=[settings(2), hook])
+    fleet.run_override("--commit=HEAD^")
+    fleet.commit()
+
+    revert = run_program("git", "revert", "--no-commit", bad, cwd=tmp_path, **GIT_ENVIRONMENT)
+    assert "Merge conflict in argocd/" in revert.stdout
+    fleet.set_objects()
+    novacron_output(fleet, "diff")
+    fleet.commit()
+    novacron_output(fleet, "synth", "--check")
