@@ -19,6 +19,7 @@ _CORE: Final = (
 _KINDS: Final = {
     "": f"{_CORE} nodes namespaces persistentvolumes",
     "apps": "deployments statefulsets daemonsets",
+    "argoproj.io": "applications applicationsets",
     "batch": "jobs cronjobs",
     "autoscaling": "horizontalpodautoscalers",
     "autoscaling.k8s.io": "verticalpodautoscalers",
@@ -163,6 +164,8 @@ def _kubectl_permissions(args: list[str], namespace: str) -> Iterator[Permission
             yield _permission(kind, "patch", namespace, "/scale")
         case ["delete" | "patch" | "create" as verb, kind, *_]:
             yield _permission(kind, verb, namespace)
+        case ["apply", *_]:
+            yield Permission(group="*", resource="*", verb="patch", namespace=namespace)
         case ["taint", *_]:
             yield _permission("nodes", "patch", namespace)
         case ["cnpg", "backup", *_]:

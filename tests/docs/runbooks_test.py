@@ -78,12 +78,14 @@ def problems(page: str) -> Iterator[str]:
         "RANDOM",
         *triage_command.variables(commands[0].text),
         *re.findall(r"^ *(\w+)=", page, re.M),
+        *re.findall(r"(?:Set `|for )(\w+)(?:` to| in \$)", page),
     }
     for command in commands:
         if unknown := set(triage_command.variables(command.text)) - known:
             yield f"`{command.text}`: the page does not set {', '.join(sorted(unknown))}"
-        if command.argv[1:2] != ("config",) and command.context != "$CLUSTER":
-            yield f"`{command.text}` does not name its cluster: add --context $CLUSTER"
+        context = "$HUB" if "-n argocd" in command.text else "$CLUSTER"
+        if command.argv[1:2] != ("config",) and command.context != context:
+            yield f"`{command.text}` does not name its cluster: add --context {context}"
         missing = [permission for permission in command.permissions() if not operators_may(permission)]
         if missing and "breakGlass" not in text_read_before(page, command.offset):
             yield f"`{command.text}` needs {missing[0]}, which operators lack: mention breakGlass"

@@ -40,13 +40,13 @@ class Runbook:
             "HUB=$(kubectl config current-context)",
             guides.command("../runbooks/bad-release", substring),
         ]
-        variables |= {"ENVIRONMENT": ENVIRONMENT, "LAYER": "app/shop", "REGION": region.name}
+        variables = {"ENVIRONMENT": ENVIRONMENT, "LAYER": "app/shop", "REGION": region.name, **variables}
         variables |= {"PATH": f"{BINARIES}{os.pathsep}{os.environ['PATH']}", "PYTHONPATH": str(ROOT)}
         environment = {**self.environment, **GIT_ENVIRONMENT, **variables}
         return run(["bash", "-euc", "\n".join(script)], environment=environment, cwd=self.git.work)
 
     def deploy(self) -> str:
-        """Follow the section "Deploy the change", and return the output, which includes the diff."""
+        """Follow the step "Deploy the change", and return the output, which includes the diff."""
         output = self.run("git commit")
         git(self.git.work, "push", "--quiet")
         return output

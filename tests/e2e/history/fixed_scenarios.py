@@ -11,6 +11,7 @@ from tests.e2e.history import (
     bad_release,
     existing_hubs,
     failed_releases,
+    git_outage,
     override_layouts,
     procedures,
     removals,
@@ -29,6 +30,7 @@ CASES: Final = (
     | rollout_order.CASES
     | existing_hubs.CASES
     | bad_release.CASES
+    | git_outage.CASES
     | override_layouts.CASES
 )
 """The histories by `--case` value."""
@@ -61,7 +63,7 @@ def run_rollout_order(suite: Suite, report: Report) -> None:
 
 
 def run_overrides(suite: Suite, report: Report) -> None:
-    _run_cases(suite, report, "overrides", bad_release.CASES)
+    _run_cases(suite, report, "overrides", bad_release.CASES | git_outage.CASES)
 
 
 def run_existing_hubs(suite: Suite, report: Report) -> None:
