@@ -20,10 +20,10 @@ from charts_py.contract.repository import SCHEMAS
 from charts_py.contract.settings.checks import Checks
 from charts_py.contract.waivers import utc_today
 from charts_py.fleet.read import read_fleet
+from charts_py.generated_files.access_grants import recorded_grants
 from charts_py.generated_files.override_change import validation_date
 from charts_py.resources.postgresql import postgresql
 from charts_py.synth.builder import Builder, BuildResult, with_custom_findings
-from charts_py.synth.grant_history import recorded_grants
 from charts_py.synth.kept_grants import without_revoking_patches
 from charts_py.synth.placement import InvalidObjectError, user_manifests
 from charts_py.synth.region_build import region_findings

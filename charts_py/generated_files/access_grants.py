@@ -1,4 +1,4 @@
-"""Recognize the teams' access grants among the generated files. No I/O.
+"""Recognize the teams' access grants among the generated files.
 
 A *grant* is an account of `add_user` or `add_database`, or one policy of `allow_from`. If the chart has its
 own Application, `core` syncs the grant, independently of the workload that needs it.
@@ -9,9 +9,10 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
+from pathlib import Path
 from typing import Final, NamedTuple
 
 from charts_py.contract import names
@@ -19,6 +20,7 @@ from charts_py.contract.accessors import mappings
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.repository import GENERATED, GRANTS_FILE
 from charts_py.inputs.documents import parse_objects
+from charts_py.inputs.git import read_file
 from charts_py.output.canonical import provenance_header
 
 ACCOUNT_KIND: Final = "ExternalSecret"
@@ -153,6 +155,12 @@ def parse_record(content: bytes | None) -> dict[Grant, State]:
             if states.get(grant) is not State.REVOKED:
                 states[grant] = State(match[1])
     return states
+
+
+def recorded_grants(root: Path, region: str) -> Iterator[Grant]:
+    """Yield the kept and the revoked grants of a region in the working tree."""
+    for file in root.glob(Owner(region, f"{names.APP_PART}/*").record_path):
+        yield from parse_record(read_file(file))
 
 
 def record_text(states: Mapping[Grant, State]) -> bytes:

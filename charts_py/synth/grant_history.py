@@ -12,7 +12,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.generated_files import access_grants
 from charts_py.generated_files.access_grants import Grant, Owner, State
 from charts_py.inputs.documents import parse_objects
-from charts_py.inputs.git import existing_commits, find_git_root, read_file
+from charts_py.inputs.git import existing_commits, find_git_root
 from charts_py.output.ownership import identifies_itself
 from charts_py.resources.argocd.layers import RegionLayer
 from charts_py.synth.generated_version import Version, read_commit
@@ -94,12 +94,6 @@ def missing_access_warnings(
             problem = access_grants.MISSING_ACCESS.format(layer=owner.layer)
             grants = access_grants.listed(missing)
             yield f"in {owner.region}, {problem}: {grants}; {access_grants.RESTORE_ADVICE}"
-
-
-def recorded_grants(root: Path, region: str) -> Iterator[Grant]:
-    """Yield the kept and the revoked grants of a region in the working tree."""
-    for file in root.glob(Owner(region, f"{names.APP_PART}/*").record_path):
-        yield from access_grants.parse_record(read_file(file))
 
 
 def _read_files(version: Version, prefix: str = "") -> dict[Owner, dict[str, bytes]]:

@@ -49,6 +49,7 @@ def test_removed_access_is_unchanged_until_it_is_forgotten(fleet):
     fleet.declare()
     fleet.commit()
     assert list(access(fleet)) == ["access-kept"]
+    assert "reference-broken" not in str(fleet.report())
 
     fleet.commit()
     fleet.commit()
@@ -214,6 +215,7 @@ def test_access_of_a_removed_chart_is_kept_and_can_be_declared_again(fleet):
     before, record = fleet.grants(), (fleet.root / RECORD).read_text()
     shutil.rmtree(fleet.root / "fleet/app")
     fleet.commit()
+    assert "reference-broken" not in str(fleet.report())
     assert fleet.grants() == before
 
     fleet.declare(REDIS, POSTGRESQL, API)

@@ -6,11 +6,12 @@ import datetime
 from collections.abc import Sequence
 from functools import cache, partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from charts_py.contract.repository import ARGOCD, SCHEMAS
 from charts_py.contract.waivers import find_waiver
 from charts_py.fleet.problem import FleetError
+from charts_py.generated_files.access_grants import recorded_grants
 from charts_py.review.breakage.context import ValidationContext
 
 if TYPE_CHECKING:
@@ -18,6 +19,12 @@ if TYPE_CHECKING:
     from charts_py.contract.region import Region
     from charts_py.contract.settings.environment import Environment
     from charts_py.validation.finding import Finding
+
+_MISSING_CLIENT_RULES: Final = (
+    "mesh-principal-missing",
+    "network-policy-peer-selects-nothing",
+    "role-subject-missing",
+)
 
 
 class FleetContexts:
@@ -45,6 +52,7 @@ class FleetContexts:
                         version = region.kubernetes
                         external += externals(region)
                         acceptors.append(partial(_is_accepted, environment, region, self._today))
+                        acceptors.append(partial(self._is_about_removed_client, path))
 
         return ValidationContext(
             external=external,
@@ -52,6 +60,16 @@ class FleetContexts:
             fleet_schemas=self._root / SCHEMAS,
             is_accepted=lambda finding: any(accepts(finding) for accepts in acceptors),
         )
+
+    def _is_about_removed_client(self, region: str, finding: Finding) -> bool:
+        """A kept grant names the pods and ServiceAccounts of an earlier release on purpose."""
+        if finding.rule not in _MISSING_CLIENT_RULES:
+            return False
+        for grant in recorded_grants(self._root, region):
+            names = [target.name for target in grant.patch_targets]
+            if finding.object.namespace == grant.namespace and finding.object.name in names:
+                return True
+        return False
 
     def _read(self, name: str) -> tuple[Environment, ...]:
         from charts_py.fleet.read import read_fleet
