@@ -65,6 +65,13 @@ def test_each_region_uses_its_own_kubernetes_version_and_crds(check):
     assert check(config_map(), kubernetes="1.36") == check(config_map(), kubernetes="1.37.2") == []
 
 
+def test_crd_without_properties_accepts_any_fields(check):
+    crd = crd_with_spec({})
+    schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+    crd["spec"]["versions"][0]["schema"] = {"openAPIV3Schema": schema}
+    assert check(crd, config_map(kind="Widget", apiVersion="example.com/v1", spec=1)) == []
+
+
 def test_invalid_crd_is_reported(check):
     broken = crd_with_spec({"type": "string"})
     del broken["spec"]["versions"][0]["schema"]

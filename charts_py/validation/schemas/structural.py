@@ -90,7 +90,7 @@ def _root_schema(version: Mapping[str, Any], gvk: GroupVersionKind) -> Schema:
         "apiVersion": {"type": "string", "enum": [gvk.api_version]},
         "kind": {"type": "string", "enum": [gvk.kind]},
         "metadata": to_strict_schema(metadata, f"{gvk}.metadata", structural=False),
-        **schema["properties"],
+        **schema.get("properties", {}),
     }
     schema["required"] = sorted({"apiVersion", "kind", "metadata", *schema.get("required", ())} - {"status"})
     return schema
