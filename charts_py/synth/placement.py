@@ -229,7 +229,8 @@ def _is_platform_side(region: Region, item: Synthesized) -> bool:
         and region.separate_applications
         and item.original is not None
         and text(item.manifest, "kind") in _PLATFORM_KINDS
-        and text(item.manifest, "metadata", "namespace") in _PLATFORM_NAMESPACES
+        and text(item.manifest, "metadata", "namespace")
+        in (*_PLATFORM_NAMESPACES, region.monitoring.namespace)
     )
 
 
