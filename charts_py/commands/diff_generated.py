@@ -48,9 +48,8 @@ def review_generated(
         from charts_py.commands.diff_overrides import review_with_overrides
 
         def review(changed: Sequence[ChangedFile], synced: WorkingTree) -> list[Verdict]:
-            return review_files(
-                changed, synced, fleet_destinations(root, base, changed, synced), takeovers, contexts
-            )
+            targets = fleet_destinations(root, base, changed, synced)
+            return review_files(changed, synced, targets, takeovers, contexts, files_in_git=manifests)
 
         return review_with_overrides(root, base, manifests, destinations, sources, review=review)
 

@@ -297,6 +297,11 @@ class RiskRule(Enum):
         DANGER,
         "A route no longer takes effect because a catch-all precedes it, or a blocking route is removed.",
     )
+    ROUTE_SHARED = (
+        "route-shared",
+        DANGER,
+        "A team starts to serve a host and path that another team or the platform also serves.",
+    )
     SAME_BUILD = "same-build", WARNING, "A container image gets a new tag but keeps its old digest."
     SCALED_TO_ZERO = "scaled-to-zero", DANGER, "A workload is scaled to zero, suspended or hibernated."
     SECRET_IN_GIT = "secret-in-git", DANGER, "A Secret's values are committed to Git unencrypted."

@@ -24,6 +24,7 @@ from tests.fakes.granted_fleet import forget_access, remove_access, roll_back_wi
 from tests.fakes.manifest_changes import CASES, ROOT, lookup, reported_risks
 from tests.fakes.reviewed_change import manifest, ratings, workload
 from tests.fakes.risky_changes import RISKY, verdict
+from tests.fakes.routes import ingress
 from tests.review.overridden_fleet import hold_a_region, remove_the_soak
 from tests.review.small_fleet import SmallFleet, risks
 from tests.review.upgrade_examples import istio_upgrade
@@ -118,6 +119,12 @@ def join_the_mesh(_):
     return ratings({"lab/one/core": [old]}, {"lab/one/core": [new]})
 
 
+def serve_the_host_of_another_team(root):
+    fleet = SmallFleet.create(root, payments=[ingress(namespace="payments")])
+    fleet.set_objects(shop=[ingress()])
+    return risks(fleet.report(code=1))
+
+
 FLEET_EXAMPLES = {
     "access-kept": lambda root: risks(remove_access(root).report()),
     "access-missing": lambda root: risks(roll_back_without_access(root).report()),
@@ -133,6 +140,7 @@ FLEET_EXAMPLES = {
     "region-overridden": lambda root: risks(hold_a_region(root)),
     "setting-not-applied": change_the_storage_class_of_prometheus,
     "setting-not-applied.mesh": join_the_mesh,
+    "route-shared": serve_the_host_of_another_team,
     "rollout-weakened": lambda root: risks(remove_the_soak(root)),
 }
 

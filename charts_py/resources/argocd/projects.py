@@ -86,7 +86,7 @@ class Grants:
             if text(entry, "name"):
                 cluster_objects.add((text(entry, "group"), text(entry, "kind"), text(entry, "name")))
         for line in text(project, "metadata", "annotations", labels.CLUSTER_OBJECTS).splitlines():
-            if line.count("/") == 2 and not _PATTERN.search(line):
+            if line.count("/") == 2 and not is_pattern(line):
                 group, kind, name = line.split("/")
                 cluster_objects.add((group, kind, name))
 
@@ -99,6 +99,10 @@ class Grants:
             namespaces=frozenset((Destination.of(entry), text(entry, "namespace")) for entry in destinations),
             delete_hook_clusters=frozenset(map(Destination.named, hook_clusters)),
         )
+
+    @property
+    def namespace_names(self) -> set[str]:
+        return {namespace for _, namespace in self.namespaces}
 
     def __or__(self, other: Grants) -> Grants:
         return Grants(
@@ -145,10 +149,12 @@ class Grants:
         )
 
 
+def is_pattern(value: str) -> bool:
+    return _PATTERN.search(value) is not None
+
+
 def _literal_entries(spec: Mapping[str, Any], field: str) -> list[Mapping[str, Any]]:
-    return [
-        entry for entry in mappings(spec, field) if not _PATTERN.search(" ".join(map(str, entry.values())))
-    ]
+    return [entry for entry in mappings(spec, field) if not is_pattern(" ".join(map(str, entry.values())))]
 
 
 def region_project(name: str, layer: str, argocd: ArgoCd, grants: Grants) -> Manifest:

@@ -62,6 +62,8 @@ def review_files(
     destinations: Destinations | None = None,
     takeovers: Mapping[LiveKey, Takeover] | None = None,
     contexts: _Contexts = lambda regions: None,
+    *,
+    files_in_git: Sequence[ChangedFile] | None = None,
 ) -> list[Verdict]:
     """Return a verdict for each changed object, the most severe first.
 
@@ -71,11 +73,19 @@ def review_files(
         destinations: The cluster of each layer before and after the change.
         takeovers: The added objects that a hand-written Application delivers.
         contexts: Returns what is needed to validate a cluster's regions. By default, none is validated.
+        files_in_git: The change in Git, if overrides make `files` differ from it.
 
     Raises:
         UserError: A manifest file contains something other than manifests.
     """
-    change = _FleetChange(list(files), lookup, destinations or Destinations(), takeovers or {}, contexts)
+    change = _FleetChange(
+        list(files),
+        lookup,
+        destinations or Destinations(),
+        takeovers or {},
+        contexts,
+        files_in_git=files_in_git,
+    )
     return judge_objects(change.reviews(), lookup)
 
 
@@ -118,11 +128,13 @@ class _FleetChange:
         destinations: Destinations,
         takeovers: Mapping[LiveKey, Takeover],
         contexts: _Contexts,
+        *,
+        files_in_git: Sequence[ChangedFile] | None,
     ) -> None:
         self._lookup = lookup
         self._destinations = destinations
         self._takeovers = takeovers
-        self._known_risks = KnownRisks(files, lookup, destinations)
+        self._known_risks = KnownRisks(files, lookup, destinations, files_in_git)
         self._edited_paths = {file.path for file in files if file.old != file.new}
         self._pairs = VersionPairs()
         self._objects_of_regions = cache(partial(_objects_of_regions, lookup, destinations, contexts))

@@ -120,7 +120,7 @@ def project_enters_other_namespace(review: ObjectReview, cluster: ClusterChange)
 
 def entered_namespaces(review: ObjectReview, projects: Mapping[str, Grants]) -> Iterator[Risk]:
     """Yield a risk for each namespace that an AppProject gains, and that one of `projects` already had."""
-    known = {namespace for _, namespace in _grants(review.old).namespaces}
+    known = _grants(review.old).namespace_names
     gained = {pair for pair in _grants(review.new).namespaces if pair[1] not in known}
     for name, grants in sorted(projects.items()):
         for namespace in sorted({namespace for _, namespace in gained & grants.namespaces}):
