@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from charts_py.commands import fetch_option
 from charts_py.contract.accessors import text
-from charts_py.contract.repository import APP
+from charts_py.contract.repository import APP, GENERATED
 from charts_py.contract.risks import RiskRule
 from charts_py.generated_files.git_tree import ChangedFile, GitComparison
 from charts_py.inputs.git import resolve_base
@@ -71,6 +71,7 @@ def build_report(
     generated = _with_chart_objects(root, files, manifests.verdicts, sources, fetch=fetch)
     verdicts = with_upgrade_risks(generated.verdicts, root, base, comparison.paths)
     verdicts = _with_missing_image_entries(root, verdicts)
+    verdicts = _with_rejected_images(root, base, verdicts, files, destinations)
     waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
     verdicts = [apply_waivers(verdict, waivers, sources.waiver_date) for verdict in verdicts]
 
@@ -152,6 +153,27 @@ def _with_missing_image_entries(root: Path, verdicts: list[Verdict]) -> list[Ver
     from charts_py.review.fleet.untagged_images import with_missing_entries
 
     return with_missing_entries(verdicts, root / "fleet")
+
+
+def _with_rejected_images(
+    root: Path, base: str, verdicts: list[Verdict], files: Sequence[ChangedFile], destinations: Destinations
+) -> list[Verdict]:
+    """Only edited manifests count, so that this never blocks a change that sets or removes an override."""
+    from charts_py.review.fleet.overrides.history import read_overrides
+
+    edited = {file.path for file in files if file.new and file.path.startswith(f"{GENERATED}/")}
+    records = read_overrides(root, base) if edited else []
+    if not records:
+        return verdicts
+
+    from charts_py.review.fleet.overrides.rejected_images import rejected_images, with_rollback_risks
+
+    rejected = rejected_images(root, base, records)
+    deployed = destinations.after.deployed
+    return [
+        verdict if edited.isdisjoint(verdict.files) else with_rollback_risks(verdict, rejected, deployed)
+        for verdict in verdicts
+    ]
 
 
 def _check_freshness(

@@ -40,7 +40,10 @@ from charts_py.fleet.promotion_pairs import FilePair, Promotion
 from charts_py.fleet.read import read_sources
 from charts_py.fleet.release import PlatformRelease, release_values, running_release
 from charts_py.fleet.write import check_edited, write_files
+from charts_py.inputs.git import existing_commits, find_git_root
 from charts_py.inputs.positions import KeyPath
+from charts_py.review.fleet.overrides.history import read_overrides
+from charts_py.review.fleet.overrides.rejected_images import RejectedImage, rejected_images
 from charts_py.synth.streams import print_diagnostic, print_output
 
 HELP = "set the version and image digests in the fleet files, or promote them from another environment"
@@ -67,6 +70,8 @@ class _Plan:
     contents: dict[Path, bytes] = field(default_factory=dict)
     """The new content of each file that changes."""
     changes: list[ValueChange] = field(default_factory=list)
+    sources: dict[ValueChange, str] = field(default_factory=dict)
+    """The reference of each promoted image in its source environment, which can have another registry."""
     pins: list[RegionalPin] = field(default_factory=list)
     """The regional pins that a promotion leaves in place."""
     left_behind: list[LeftBehind] = field(default_factory=list)
@@ -150,6 +155,7 @@ def run(arguments: argparse.Namespace) -> int:
     else:
         (source,) = select_files(files, [arguments.source], option="--from")
         _plan_promotion(plan, source, [file for file in targets if file is not source], arguments, digests)
+        _warn_about_rollbacks(plan, arguments.root)
 
     _warn_about_downgrades(plan)
     if not arguments.dry_run:
@@ -180,6 +186,26 @@ def _warn_about_downgrades(plan: _Plan) -> None:
             f"warning: {change.file}: {change.path} moves to an older version ({change.before} -> "
             f"{change.after}). To leave an environment unchanged, select the others with --environment"
         )
+
+
+def _warn_about_rollbacks(plan: _Plan, root: Path) -> None:
+    if not plan.changes or find_git_root(root) is None or not existing_commits(root, ["HEAD"]):
+        return
+    rejected = rejected_images(root, "HEAD", read_overrides(root, "HEAD"))
+    for change in plan.changes:
+        if match := next((each for each in rejected if _deploys(plan, change, each)), None):
+            print_diagnostic(
+                f"warning: {change.file}: {change.path}: {match}. Revert or fix that release, and promote "
+                "again"
+            )
+
+
+def _deploys(plan: _Plan, change: ValueChange, rejected: RejectedImage) -> bool:
+    if change.path == "version":
+        return rejected.image.program in IMAGES and rejected.image.tag == change.after
+    # Another team's image can have the same tag and the same last part of its name.
+    images = map(Image.parse, (change.after, plan.sources.get(change, change.after)))
+    return any(image.name == rejected.image.name and rejected.matches(image) for image in images)
 
 
 def _is_downgrade(change: ValueChange) -> bool:
@@ -320,9 +346,9 @@ def _plan_image_file(plan: _Plan, pair: FilePair) -> None:
     for name, reference in references.items():
         before = target.entries[name].reference if name in target.entries else None
         key = format_path((name, IMAGE_KEY))
-        plan.changes.append(
-            ValueChange(file=target.path.as_posix(), path=key, before=before, after=reference)
-        )
+        change = ValueChange(file=target.path.as_posix(), path=key, before=before, after=reference)
+        plan.changes.append(change)
+        plan.sources[change] = source.entries[name].reference
         if not Image.parse(reference).digest:
             print_diagnostic(
                 f"warning: {source.path.as_posix()} has no digest for {name}, so only the tag is "

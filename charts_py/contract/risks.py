@@ -155,6 +155,11 @@ class RiskRule(Enum):
         WARNING,
         "A container image or Helm chart comes from another registry or repository.",
     )
+    IMAGE_ROLLED_BACK = (
+        "image-rolled-back",
+        DANGER,
+        "A region gets a container image from which an override has rolled back or held back a region.",
+    )
     IMAGE_NOT_PROMOTED = (
         "image-not-promoted",
         NOTICE,

@@ -35,3 +35,7 @@ def find_images(configuration: Configuration) -> dict[str, Image]:
             name = f"{str(fields.get('repoURL', '')).rpartition('://')[2].rstrip('/')}/{fields['chart']}"
             images[path] = Image(name, str(fields["targetRevision"]), is_chart=True)
     return images
+
+
+def is_same_build(image: Image, other: Image) -> bool:
+    return image.digest == other.digest if image.digest and other.digest else image.tag == other.tag

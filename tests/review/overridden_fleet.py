@@ -2,7 +2,7 @@
 
 import yaml
 
-from tests.fakes.reviewed_change import manifest
+from tests.fakes.reviewed_change import manifest, workload
 from tests.in_process_cli import novacron_output
 from tests.repository import git
 from tests.review.small_fleet import FLEET, SmallFleet
@@ -17,6 +17,13 @@ VOLUME = manifest(
 
 def settings(version, namespace="shop"):
     return manifest("ConfigMap", "settings", {"data": {"version": str(version)}}, namespace=namespace)
+
+
+def web(image, namespace="shop"):
+    deployment = workload("web", f"containers: [{{name: web, image: '{image}'}}]")
+    deployment["metadata"]["namespace"] = namespace
+    deployment["spec"]["selector"] = {"matchLabels": {"app": "web"}}
+    return deployment
 
 
 class OverriddenFleet(SmallFleet):
@@ -103,3 +110,14 @@ def remove_the_soak(root):
     fleet.set_argocd(soak=None)
     fleet.set_objects()
     return fleet.report(code=0)
+
+
+def release_a_rolled_back_image(root):
+    old, bad = web("web:1.0"), web("web:1.1")
+    fleet = OverriddenFleet.with_layout(root)
+    good = fleet.release(shop=[old])
+    fleet.release(shop=[bad])
+    fleet.override(east=good)
+    fleet.release(shop=[old])
+    fleet.set_objects(shop=[bad])
+    return fleet.report(code=1)

@@ -25,7 +25,7 @@ from tests.fakes.manifest_changes import CASES, ROOT, lookup, reported_risks
 from tests.fakes.reviewed_change import manifest, ratings, workload
 from tests.fakes.risky_changes import RISKY, verdict
 from tests.fakes.routes import ingress
-from tests.review.overridden_fleet import hold_a_region, remove_the_soak
+from tests.review.overridden_fleet import hold_a_region, release_a_rolled_back_image, remove_the_soak
 from tests.review.small_fleet import SmallFleet, risks
 from tests.review.upgrade_examples import istio_upgrade
 
@@ -132,6 +132,7 @@ FLEET_EXAMPLES = {
     "application-changed": move_to_another_layer,
     "data-deleted": read_api_tokens_from_a_store,
     "image-not-promoted": release_to_production_first,
+    "image-rolled-back": lambda root: risks(release_a_rolled_back_image(root)),
     "kubernetes-unsupported": lambda root: risks(istio_upgrade(root, kubernetes="1.40")),
     "sidecars-outdated": lambda root: risks(istio_upgrade(root, istio="1.30.9")),
     "manifests-outdated": edit_without_synth,

@@ -10,7 +10,7 @@ from typing import Final
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.risks import RiskRule
-from charts_py.review.images import find_images, image_changes
+from charts_py.review.images import find_images, image_changes, is_same_build
 from charts_py.review.model import ManifestLookup, ObjectReview, Risk, configuration
 from charts_py.review.pod_index import POD_KINDS
 
@@ -68,7 +68,7 @@ class DeployedImages:
         for other_kind in dict.fromkeys((kind, *(name.partition(".")[0] for name in POD_KINDS))):
             for cluster in clusters:
                 candidates = self._images(cluster, other_kind).get(image.program, ())
-                if any(_is_same_build(image, other) for other in candidates):
+                if any(is_same_build(image, other) for other in candidates):
                     return True
         return False
 
@@ -85,7 +85,3 @@ class DeployedImages:
                 for image in find_images(configuration(manifest)).values():
                     builds.setdefault(image.program, set()).add(image)
         return self._builds[cluster, kind]
-
-
-def _is_same_build(image: Image, other: Image) -> bool:
-    return image.digest == other.digest if image.digest and other.digest else image.tag == other.tag
