@@ -3,28 +3,33 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass
+from collections.abc import Sequence
+from dataclasses import asdict
 from pathlib import Path
 
 from charts_py import contexts
 from charts_py.commands import ROOT_OPTION, exit_codes
-from charts_py.commands.override_choice import Choice, Target, choose_from_hub
+from charts_py.commands import override_output as output
+from charts_py.commands.override_choice import Choice, choose_current, with_rollback_warning
+from charts_py.commands.override_hub import (
+    Layer,
+    choose_previous_releases,
+    other_regions,
+    read_from_hub,
+)
 from charts_py.commands.release import select_files
 from charts_py.contract import labels, names
 from charts_py.contract.program.command_line import StoreOnce
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import layer_directory
-from charts_py.contract.settings.delivery import LayerSettings
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.override_edits import plan_override_edit
 from charts_py.fleet.read import read_sources
 from charts_py.hub.application import LiveApplication
 from charts_py.hub.files import read_hub_files
-from charts_py.hub.layer_history import Commit, LayerHistory
+from charts_py.hub.rollbacks import Target, layer_targets
 from charts_py.inputs.git import resolve_base
-from charts_py.resources.argocd.deployed import HUB
 from charts_py.resources.argocd.overrides import held_regions
 from charts_py.review.fleet.overrides.avoided_changes import remaining_changes
 from charts_py.review.fleet.overrides.messages import REVERT_FIRST, remaining_clause
@@ -36,18 +41,6 @@ EXAMPLE = (
     "novacron override --layer app/shop --region eu-west-1 --previous --context hub\n"
     "novacron override --layer app/shop --region eu-west-1 --remove"
 )
-
-
-@dataclass(frozen=True, kw_only=True)
-class RegionResult:
-    """The outcome for one region. The field names are the keys of the `--json` output."""
-
-    region: str
-    before: str | None
-    after: str | None
-    release: Commit | None
-    """The commit that introduced the manifests of `after`."""
-    rolled_back_from: Commit | None
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -68,7 +61,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     action = parser.add_mutually_exclusive_group(required=True)
     action.add_argument(
-        "--previous", action="store_true", help="roll each region back to the release that it ran before"
+        "--previous",
+        action="store_true",
+        help="roll each region back to the newest release that worked there. If the history is ambiguous, "
+        "list the candidates, and write nothing",
     )
     action.add_argument("--current", action="store_true", help="hold each region at the commit that it runs")
     action.add_argument(
@@ -81,8 +77,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--context",
         action=StoreOnce,
         metavar="NAME",
-        help="with --previous or --current: kubeconfig context of Argo CD's cluster (default: from the "
-        "fleet file, or the current context)",
+        help="kubeconfig context of Argo CD's cluster (default: from the fleet file; for --previous and "
+        "--current, otherwise the current context)",
     )
     parser.add_argument("--dry-run", action="store_true", help="print the changes without writing them")
     parser.add_argument("--json", action="store_true", help="print the changes as JSON")
@@ -92,19 +88,26 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Update all selected regions, or none of them."""
     file = _select_file(arguments.root, arguments.environment)
-    layer = arguments.layer
-    targets = [
-        _checked_target(arguments.root, file.environment, layer, name)
-        for name in dict.fromkeys(arguments.region)
-    ]
-    choices = _choose(arguments, file, targets)
+    layer = Layer(
+        root=arguments.root,
+        environment=file.environment,
+        name=arguments.layer,
+        targets=layer_targets(arguments.root, file.environment, arguments.layer),
+        context=arguments.context,
+    )
+    selected = [_checked_target(layer, region) for region in dict.fromkeys(arguments.region)]
+    layer = _with_applications(arguments, layer, selected)
+    choices = _choose(arguments, layer, selected)
     _check_commits(file.environment, choices)
 
     commits = {choice.target.region: choice.commit for choice in choices}
-    edit = plan_override_edit(arguments.root, file, layer, commits)
+    edit = plan_override_edit(arguments.root, file, layer.name, commits)
     environment = edit.environment
-    held = held_regions(environment.argocd, layer, _regions_with(arguments.root, environment, layer))
-    results = [_result(choice) for choice in choices]
+    held = held_regions(
+        environment.argocd, layer.name, _regions_with(arguments.root, environment, layer.name)
+    )
+    others = other_regions(layer, choices)
+    results = [output.region_result(choice) for choice in choices]
 
     is_written = bool(edit.contents) and not arguments.dry_run
     if is_written:
@@ -114,10 +117,23 @@ def run(arguments: argparse.Namespace) -> int:
     for warning in warnings:
         print_diagnostic(f"warning: {warning}")
     if arguments.json:
-        report = {"file": edit.file, "layer": layer, "regions": [*map(asdict, results)]}
-        print_json({**report, "held": held, "warnings": warnings, "written": is_written})
+        report = {
+            "file": edit.file,
+            "layer": layer.name,
+            "regions": [*map(asdict, results)],
+            "held": held,
+            "affected_regions": [exposure.to_json() for exposure in others.exposed],
+            "rollback_command": output.rollback_command(layer, others),
+            "unchecked_regions": others.unchecked,
+        }
+        print_json({**report, "warnings": warnings, "written": is_written})
     else:
-        print_output(f"{edit.file}: {layer}\n{_format_text(results, held, dry_run=arguments.dry_run)}")
+        lines = [
+            f"{edit.file}: {layer.name}",
+            *output.region_lines(results, held),
+            *output.other_region_lines(layer, others),
+        ]
+        print_output("\n".join([*lines, *output.next_steps(results, dry_run=arguments.dry_run)]))
     return exit_codes.OK
 
 
@@ -134,24 +150,18 @@ def _select_file(root: Path, name: str | None) -> FleetSource:
     return file
 
 
-def _checked_target(root: Path, environment: Environment, layer: str, region: str) -> Target:
-    regions = [each.name for each in environment.regions]
-    if region not in regions:
-        raise UserError(f"--region {region}: unknown region; available: {', '.join(regions)}")
+def _checked_target(layer: Layer, region: str) -> Target:
+    targets = {target.region: target for target in layer.targets}
+    if region not in targets:
+        raise UserError(f"--region {region}: unknown region; available: {', '.join(targets)}")
 
-    target = _target(root, environment, layer, region)
-    if target.override is None and layer not in (layers := _layers_in(root, environment, region)):
-        raise UserError(f"--layer {layer}: {region} has no such layer; available: {', '.join(layers)}")
-    return target
-
-
-def _target(root: Path, environment: Environment, layer: str, region: str) -> Target:
-    return Target(
-        region=region,
-        application=names.region_application(environment.name, region, layer),
-        override=environment.argocd.layers.get(layer, LayerSettings()).overrides.get(region),
-        git=LayerHistory(root=root, directory=layer_directory(environment.name, region, layer)),
-    )
+    if targets[region].override is None:
+        layers = _layers_in(layer.root, layer.environment, region)
+        if layer.name not in layers:
+            raise UserError(
+                f"--layer {layer.name}: {region} has no such layer; available: {', '.join(layers)}"
+            )
+    return targets[region]
 
 
 def _layers_in(root: Path, environment: Environment, region: str) -> list[str]:
@@ -171,31 +181,42 @@ def _regions_with(root: Path, environment: Environment, layer: str) -> list[str]
     return [name for name in regions if (root / layer_directory(environment.name, name, layer)).is_dir()]
 
 
-def _choose(arguments: argparse.Namespace, file: FleetSource, targets: Sequence[Target]) -> list[Choice]:
+def _with_applications(arguments: argparse.Namespace, layer: Layer, selected: Sequence[Target]) -> Layer:
+    if arguments.previous or arguments.current:
+        try:
+            return read_from_hub(layer, selected, with_events=arguments.previous)
+        except UserError as error:
+            lines = [str(error), "Alternatively, find the commit in Git, and pass it with --commit:"]
+            lines += [f"  {target.git.log_command}" for target in selected]
+            raise type(error)("\n".join(lines)) from error
+
+    # --commit must work without Argo CD, which only shows what the other regions run.
+    has_hub = layer.environment.argocd.mode == "hub" and (
+        layer.context or contexts.hub_context([layer.environment])
+    )
+    if arguments.commit and has_hub:
+        try:
+            return read_from_hub(layer, selected)
+        except UserError as error:
+            print_diagnostic(f"warning: could not check the other regions: {error}")
+    return layer
+
+
+def _choose(arguments: argparse.Namespace, layer: Layer, selected: Sequence[Target]) -> list[Choice]:
     if arguments.remove:
-        return [_removal(target, file.environment) for target in targets]
-    if arguments.commit is not None:
+        return [_removal(target, layer.environment) for target in selected]
+    if arguments.previous:
+        return choose_previous_releases(layer, selected)
+
+    if arguments.current:
+        choices = [choose_current(target, layer.applications[target.region]) for target in selected]
+    else:
         commit = resolve_base(arguments.root, arguments.commit)
-        return [Choice(target=target, commit=commit) for target in targets]
-
-    argocd = file.environment.argocd
-    if argocd.mode == "per-cluster" and len(targets) > 1:
-        raise UserError("each region has its own Argo CD; pass one --region at a time")
-
-    all_regions = []
-    for region in file.environment.regions:
-        all_regions.append(_target(arguments.root, file.environment, arguments.layer, region.name))
-    instance = f"{file.environment.name}/{targets[0].region}" if argocd.mode == "per-cluster" else HUB
-    try:
-        kubectl = contexts.for_hub(arguments.root, instance, arguments.context)
-        files = read_hub_files(arguments.root, "" if instance == HUB else instance)
-        return choose_from_hub(
-            kubectl, arguments.root, files, targets, all_regions, previous=arguments.previous
-        )
-    except UserError as error:
-        lines = [str(error), "Alternatively, find the commit in Git, and pass it with --commit:"]
-        lines += [f"  git log --first-parent --oneline -- {target.git.directory}" for target in targets]
-        raise type(error)("\n".join(lines)) from error
+        choices = [Choice(target=target, commit=commit) for target in selected]
+    live = {
+        each: layer.applications[each.region] for each in layer.targets if each.region in layer.applications
+    }
+    return [with_rollback_warning(choice, live) for choice in choices]
 
 
 def _removal(target: Target, environment: Environment) -> Choice:
@@ -222,48 +243,3 @@ def _check_commits(environment: Environment, choices: Sequence[Choice]) -> None:
         git = choice.target.git
         if problem := commit_problem(git.root, environment.argocd.revision, git.directory, choice.commit):
             raise UserError(f"cannot override {choice.target.region}: {problem}")
-
-
-def _result(choice: Choice) -> RegionResult:
-    git = choice.target.git
-    return RegionResult(
-        region=choice.target.region,
-        before=choice.target.override,
-        after=choice.commit,
-        release=git.last_change(choice.commit) if choice.commit else None,
-        rolled_back_from=git.last_change(choice.rolled_back_from) if choice.rolled_back_from else None,
-    )
-
-
-def _format_text(results: Sequence[RegionResult], held: Mapping[str, Sequence[str]], *, dry_run: bool) -> str:
-    lines = []
-    for result in results:
-        if result.after:
-            lines.append(f"  {result.region} is overridden with commit {result.after[:8]}")
-            lines.append(f"    release:    {result.release}")
-        elif result.before:
-            lines.append(
-                f"  {result.region} rejoins the rollout, and keeps {result.before[:8]} until its turn"
-            )
-        else:
-            lines.append(f"  {result.region} has no override")
-        if result.rolled_back_from:
-            lines.append(f"    instead of: {result.rolled_back_from}")
-    for region, holders in held.items():
-        lines.append(
-            f"  {region} is held at its commit until you remove the override of {', '.join(holders)}"
-        )
-
-    if all(result.before == result.after for result in results):
-        lines.append("nothing to change")
-    elif dry_run:
-        lines.append("nothing was written")
-    else:
-        lines.append(
-            "now run `novacron synth` and `novacron diff`, merge the change, and check `novacron status`"
-        )
-        lines.append(
-            "for a region that is behind, also run `novacron diff COMMIT` before you merge, with its commit "
-            "from the RUNS column of `novacron status`"
-        )
-    return "\n".join(lines)

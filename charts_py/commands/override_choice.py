@@ -4,30 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from pathlib import Path
 
 from charts_py.contract import labels
-from charts_py.contract.accessors import text
 from charts_py.contract.program.user_error import UserError
 from charts_py.hub import releases
 from charts_py.hub.application import LiveApplication
-from charts_py.hub.client import open_hub
-from charts_py.hub.files import HubFiles
-from charts_py.hub.identity import require_own_hub
-from charts_py.hub.layer_history import LayerHistory
-from charts_py.kubectl import Kubectl
-from charts_py.synth.streams import print_diagnostic
-
-
-@dataclass(frozen=True, kw_only=True)
-class Target:
-    """The selected layer in one region."""
-
-    region: str
-    application: str
-    override: str | None
-    """The commit that the fleet file already has."""
-    git: LayerHistory
+from charts_py.hub.events import Health, health_timeline
+from charts_py.hub.previous_release import Candidate, Run, decide, judge_all
+from charts_py.hub.release_evidence import Evidence, find_runs, restored_by
+from charts_py.hub.rollbacks import Target, find_rejections, rejection_of
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -36,41 +21,20 @@ class Choice:
     commit: str | None
     """None removes the override."""
     rolled_back_from: str | None = None
+    reason: str | None = None
+    """Why `--previous` believes that the release worked."""
+    skipped: Sequence[Candidate] = ()
+    """The newer releases that did not work."""
     warning: str = ""
 
 
-def choose_from_hub(
-    kubectl: Kubectl,
-    root: Path,
-    files: HubFiles,
-    targets: Sequence[Target],
-    all_regions: Sequence[Target],
-    *,
-    previous: bool,
-) -> list[Choice]:
-    with open_hub(kubectl, files.namespace) as hub:
-        manifests = {text(each, "metadata", "name"): each for each in hub.applications()}
-    if former := require_own_hub(root, files, list(manifests.values()), kubectl.context):
-        print_diagnostic(f"warning: in context {kubectl.context}, {former}")
+class UndecidedError(UserError):
+    """The history of a region does not show one release to return to."""
 
-    applications = {}
-    for region in all_regions:
-        if region.application in manifests:
-            applications[region] = LiveApplication(manifest=manifests[region.application])
-
-    choices = []
-    for target in targets:
-        if target.application not in manifests:
-            raise UserError(
-                f"the cluster of context {kubectl.context} has no Application {target.application}; select "
-                "the cluster of its Argo CD with --context"
-            )
-        application = LiveApplication(manifest=manifests[target.application])
-        if previous:
-            choices.append(with_rollback_warning(choose_previous(target, application), applications))
-        else:
-            choices.append(choose_current(target, application))
-    return choices
+    def __init__(self, target: Target, problem: str, candidates: Sequence[Candidate]) -> None:
+        super().__init__(f"{target.region}: {problem}")
+        self.target = target
+        self.candidates = candidates
 
 
 def choose_current(target: Target, application: LiveApplication) -> Choice:
@@ -87,60 +51,108 @@ def choose_current(target: Target, application: LiveApplication) -> Choice:
     return Choice(target=target, commit=commit, warning=warning)
 
 
-def choose_previous(target: Target, application: LiveApplication) -> Choice:
-    commit = releases.previous_release(application, target.git)
+def choose_previous(target: Target, application: LiveApplication, evidence: Evidence | None = None) -> Choice:
+    """Return the newest release that worked in the region before its current one, or raise UndecidedError."""
+    evidence = evidence or Evidence()
+    if current := releases.current_release(application):
+        target.git.require_commit(current)
+    runs = find_runs(target, application, evidence)
+    health = health_timeline(application, evidence.events)
 
-    if rollback := _possible_rollback(target, application):
-        warning = ""
-        if commit and commit != rollback and target.git.is_ancestor(commit, rollback):
-            warning = (
-                f"the region keeps its override. To go back further, to {target.git.last_change(commit)}, "
-                f"pass --commit {commit[:12]}"
+    if rollback := _possible_rollback(target, application, evidence):
+        return _keep_override(target, rollback, judge_all(runs, health))
+    if not runs:
+        raise UndecidedError(target, "its history has no earlier release", [])
+
+    bad = _bad_release(target, application, runs, health, evidence)
+    decision = decide(runs, health, target.git.content(bad))
+    if decision.chosen is None:
+        if any(each.outcome != "failed" for each in decision.others):
+            raise UndecidedError(
+                target, "its history does not show which release worked last", decision.others
             )
-        return Choice(target=target, commit=rollback, warning=warning)
+        for sync in releases.syncs(application):
+            target.git.require_commit(sync.commit)
+        raise UndecidedError(target, "its history has no earlier release that worked", decision.others)
 
-    if not commit:
-        message = f"the history of {target.application} has no earlier release"
-        if skipped := releases.rolled_back_releases(application, target.git):
-            message += " to return to. --previous skips releases from which the region was rolled back:"
-            message += "".join(f"\n  {target.git.last_change(each)}" for each in skipped)
-        raise UserError(message)
-    newest = releases.newest_release(application)
     warning = ""
-    if commit == releases.current_release(application):
+    if decision.chosen.commit == runs[-1].commit:
         warning = (
-            f"no sync of {newest[:8]} has started, so the region keeps the release that it runs. If that "
+            f"no sync of {bad[:8]} has started, so the region keeps the release that it runs. If that "
             "release is the bad one, pass an older commit with --commit"
         )
-    return Choice(target=target, commit=commit, rolled_back_from=newest, warning=warning)
+    elif decision.chosen.outcome == "lasted":
+        warning = "Argo CD no longer has the health of the chosen release, so check that it worked"
+    return Choice(
+        target=target,
+        commit=decision.chosen.commit,
+        rolled_back_from=bad,
+        reason=decision.chosen.reason,
+        skipped=decision.others,
+        warning=warning,
+    )
+
+
+def _bad_release(
+    target: Target,
+    application: LiveApplication,
+    runs: Sequence[Run],
+    health: Sequence[Health],
+    evidence: Evidence,
+) -> str:
+    """Return the commit that the user wants to leave, or raise UndecidedError."""
+    git, current = target.git, runs[-1]
+    pending = releases.pending_release(application)
+    has_failed = any(each.outcome == "failed" for each in judge_all([current], health))
+
+    # A commit that waits behind a failed release is its revert or its fix.
+    if pending and git.content(pending) != current.content and not has_failed:
+        if application.status("sync", "status") == "Unknown":
+            return pending  # The cluster has rejected it.
+        problem = f"it has not synced {git.last_change(pending)} yet, so either release can be the bad one"
+        raise UndecidedError(target, problem, judge_all(runs, health))
+
+    if not current.withdrawn and (cause := restored_by(target, current, evidence.rejections)):
+        problem = f"{cause}, and this region already has the release before it"
+        raise UndecidedError(target, problem, judge_all(runs, health))
+    return current.commit
+
+
+def _possible_rollback(target: Target, application: LiveApplication, evidence: Evidence) -> str:
+    """Return the region's override if `--previous` may have set it, so that a second run changes nothing."""
+    if target.override is None:
+        # The checkout can be older than the hub.
+        commit = application.annotation(labels.OVERRIDE)
+    else:
+        commit = target.override if target.git.has_changed_since(target.override) else ""
+    rejection = rejection_of(target, commit, evidence.rejections) if commit else None
+    return "" if rejection and rejection.is_rollback else commit
+
+
+def _keep_override(target: Target, override: str, candidates: Sequence[Candidate]) -> Choice:
+    git = target.git
+    warning = "the region keeps its override"
+    for each in candidates:
+        is_older = git.is_ancestor(each.commit, override) and not git.has_same_manifests(
+            each.commit, override
+        )
+        if is_older and each.outcome != "failed":
+            warning += (
+                f". To go back further, to {git.last_change(each.commit)}, pass --commit {each.commit[:12]}"
+            )
+            break
+    return Choice(target=target, commit=override, warning=warning)
 
 
 def with_rollback_warning(choice: Choice, applications: Mapping[Target, LiveApplication]) -> Choice:
     """Warn if any region of the layer was rolled back from the chosen release."""
-    if choice.commit is None:
+    by_region = {target.region: application for target, application in applications.items()}
+    rollbacks = [each for each in find_rejections(list(applications), by_region, ()) if each.is_rollback]
+    if choice.commit is None or not (rollback := rejection_of(choice.target, choice.commit, rollbacks)):
         return choice
 
-    regions = []
-    for target, application in applications.items():
-        # Regions can receive the same release through different commits.
-        rolled_back = releases.rolled_back_releases(application, target.git)
-        if any(target.git.has_same_manifests(choice.commit, each) for each in rolled_back):
-            regions.append(target.region)
-    if not regions:
-        return choice
-
-    git = choice.target.git
     warning = (
-        f"release {git.last_change(choice.commit)} was rolled back in {', '.join(regions)}, so it may be bad "
-        "too. To go back further, pass an older commit with --commit. To list the releases, run "
-        f"`git log --first-parent --oneline -- {git.directory}`"
+        f"release {choice.target.git.last_change(choice.commit)} {rollback}, so it may be bad here too. To "
+        "leave it, use --previous, or pass an older commit with --commit"
     )
     return replace(choice, warning=f"{choice.warning}; {warning}" if choice.warning else warning)
-
-
-def _possible_rollback(target: Target, application: LiveApplication) -> str:
-    """Return the region's override if `--previous` may have set it, so that a second run changes nothing."""
-    if target.override is None:
-        # The checkout can be older than the hub.
-        return text(application.manifest, "metadata", "annotations", labels.OVERRIDE)
-    return target.override if target.git.has_changed_since(target.override) else ""

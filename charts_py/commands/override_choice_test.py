@@ -2,15 +2,35 @@ from dataclasses import replace
 
 import pytest
 
-from charts_py.commands.override_choice import Target, choose_current, choose_previous, with_rollback_warning
+from charts_py.commands.override_choice import (
+    UndecidedError,
+    choose_current,
+    choose_previous,
+    with_rollback_warning,
+)
 from charts_py.contract import labels
 from charts_py.contract.program.user_error import UserError
 from charts_py.hub.application import LiveApplication
 from charts_py.hub.layer_history import LayerHistory
+from charts_py.hub.release_evidence import Evidence
+from charts_py.hub.rollbacks import Target, find_rejections
 from tests.repository import git
 
-CONTENTS = {"old": 0, "good": 1, "skipped": 2, "bad": 3, "unrelated": 3, "revert": 1, "fix": 4}
+CONTENTS = {"old": 0, "good": 1, "skipped": 2, "bad": 3, "unrelated": 3, "fix": 4}
 """The manifests of the layer after each commit."""
+
+
+def day(index):
+    return f"2020-02-{index + 1:02}T00:00:00Z"
+
+
+def previous(target, application):
+    applications = {"west": application}
+    events = [{"firstTimestamp": day(0), "message": "Updated sync status: OutOfSync -> Synced"}]
+    rejections = find_rejections([target], applications, ())
+    return choose_previous(
+        target, application, Evidence(events=events, applications=applications, rejections=rejections)
+    )
 
 
 class Region:
@@ -37,8 +57,11 @@ class Region:
             "spec": {"source": {"targetRevision": self.commits.get(state.get("target"), compared)}},
             "status": {
                 "sync": {"status": sync, "revision": compared},
-                "operationState": {"syncResult": {"revision": attempt}},
-                "history": [{"revision": commit} for commit in ids],
+                "operationState": {"syncResult": {"revision": attempt}, "startedAt": day(len(ids))},
+                "health": {"status": "Healthy", "lastTransitionTime": "2020-01-01T00:00:00Z"},
+                "history": [
+                    {"revision": commit, "deployedAt": day(index)} for index, commit in enumerate(ids)
+                ],
             },
         }
         target = Target(region="west", application="shop", override=self.commits.get(override), git=self.git)
@@ -69,17 +92,21 @@ def region(tmp_path_factory):
     ],
 )
 def test_previous_is_the_release_that_the_region_ran_before(region, history, state):
-    assert region.choose(choose_previous, history, **state).commit == region.commits["good"]
+    assert region.choose(previous, history, **state).commit == region.commits["good"]
 
 
-@pytest.mark.parametrize("history", ["old good bad good", "old good bad good revert"])
-def test_previous_skips_a_release_that_was_rolled_back(region, history):
-    assert region.choose(choose_previous, history).commit == region.commits["old"]
-
-
-def test_previous_names_the_skipped_releases_if_none_remains(region):
-    with pytest.raises(UserError, match=r"was rolled back:\n.*\(skipped, .*\n.*\(bad, .*$"):
-        region.choose(choose_previous, "good skipped good bad good", compared="revert")
+@pytest.mark.parametrize(
+    ("history", "state", "problem"),
+    [
+        ("old good bad good", {}, "was rolled back in west, and this region already has"),
+        ("old good", {"target": "bad", "sync": "OutOfSync"}, "either release can be the bad one"),
+    ],
+)
+def test_previous_lists_the_running_release_if_it_may_be_the_good_one(region, history, state, problem):
+    with pytest.raises(UndecidedError, match=problem) as error:
+        region.choose(previous, history, **state)
+    candidates = [each.commit for each in error.value.candidates if each.outcome != "failed"]
+    assert candidates == [region.commits["good"], region.commits["old"]]
 
 
 @pytest.mark.parametrize(
@@ -94,21 +121,21 @@ def test_previous_names_the_skipped_releases_if_none_remains(region):
         pytest.param("good unknown good", {}, False, id="missing commit"),
     ],
 )
-def test_previous_warns_about_a_release_that_another_region_rolled_back(region, history, state, warns):
+def test_hold_warns_about_a_release_that_another_region_rolled_back(region, history, state, warns):
     east = region.choose(lambda target, live: {replace(target, region="east"): live}, history, **state)
-    choice = with_rollback_warning(region.choose(choose_previous, "good bad fix"), east)
+    choice = with_rollback_warning(region.choose(choose_current, "good bad"), east)
     assert choice.commit == region.commits["bad"]
     assert ("was rolled back in east" in choice.warning) == warns
     assert ("--commit" in choice.warning) == warns
 
 
 def test_previous_says_how_to_go_back_past_an_override(region):
-    choice = region.choose(choose_previous, "old good bad good", override="good")
+    choice = region.choose(previous, "old good bad good", override="good")
     assert f"--commit {region.commits['old'][:12]}" in choice.warning
 
 
 def test_previous_warns_if_the_region_already_runs_that_release(region):
-    choice = region.choose(choose_previous, "old good", target="bad", sync="Unknown")
+    choice = region.choose(previous, "old good", target="bad", sync="Unknown")
     assert "keeps the release that it runs" in choice.warning
 
 
@@ -118,7 +145,7 @@ def test_previous_warns_if_the_region_already_runs_that_release(region):
 )
 def test_previous_does_not_guess(region, history, message):
     with pytest.raises(UserError, match=message):
-        region.choose(choose_previous, history)
+        region.choose(previous, history)
 
 
 @pytest.mark.parametrize(

@@ -17,15 +17,17 @@ from charts_py.hub.commits import Checkout
 from charts_py.hub.diagnosis.inspector import Inspector, inspection_deadline
 from charts_py.hub.files import HubFiles, read_hub_files
 from charts_py.hub.identity import require_own_hub
+from charts_py.hub.layer_releases import with_releases
 from charts_py.hub.override_history import OverrideHistory
 from charts_py.hub.progress import Goal, Rollout, find_rollouts
 from charts_py.hub.remedies import outdated_branch
+from charts_py.hub.rollback_status import RollbackStatus
 from charts_py.hub.selection import Selection, select
 from charts_py.hub.wait import wait_for_rollouts
 from charts_py.resources.prerequisites.prerequisites import Prerequisite
 from charts_py.synth.streams import print_diagnostic, print_json, print_output
 
-HELP = "show the commit and health of each region, and what each rollout is waiting for"
+HELP = "show the release and health of each region, and what each rollout is waiting for"
 EXAMPLE = "novacron status --context hub\nnovacron status --wait --layer app/shop --environment production"
 EXIT_CODES = (
     exit_codes.failed_if(
@@ -39,7 +41,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--wait",
         action="store_true",
         help="wait until every region is healthy, and runs the checked-out commit, a later one or its "
-        "override. Lost regions and regions that an override holds are skipped",
+        "override. Lost regions and regions that an override holds are skipped, unless a region is held "
+        "at a release that was rolled back",
     )
     parser.add_argument(
         "--layer",
@@ -72,10 +75,16 @@ def run(arguments: argparse.Namespace) -> int:
         live = hub.applications()
         former = require_own_hub(arguments.root, files, live, kubectl.context)
         read_all = partial(_read_rollouts, files, OverrideHistory(arguments.root, files), goal)
+        rollbacks = RollbackStatus(arguments.root, files.fleet, arguments.context)
+
+        def inspect(all_rollouts: list[Rollout]) -> list[Rollout]:
+            selected = select(all_rollouts, selection, goal)
+            return inspector.poll([rollbacks.with_exposures(rollout) for rollout in selected])
+
         rollouts = read_all(live)
         branch_warnings = _branch_warnings(files, rollouts)
         selection.validate(rollouts)
-        rollouts = inspector.poll(select(rollouts, selection, goal))
+        rollouts = inspect(rollouts)
         polled = time.monotonic()
         results = checks.check_hub(files, hub.get)
         warnings = contexts.hub_warnings(arguments.root, files.fleet, files.instance, kubectl, hub.get)
@@ -94,19 +103,35 @@ def run(arguments: argparse.Namespace) -> int:
             print_diagnostic(f"warning: {warning}")
         is_reliable = all(problem.name != checks.VALIDATING_POLICIES for problem in checks.failed(results))
         if goal and is_reliable:
-            rollouts = wait_for_rollouts(
-                lambda: inspector.poll(select(read_all(hub.applications()), selection, goal)),
-                arguments.timeout,
-            )
+            rollouts = wait_for_rollouts(lambda: inspect(read_all(hub.applications())), arguments.timeout)
             polled = time.monotonic()
         deadline = inspection_deadline(started=started, now=polled, login_seconds=login_seconds)
-        rollouts = inspector.finish(rollouts, deadline)
+        rollouts = inspector.finish(with_releases(arguments.root, rollouts), deadline)
 
+    for warning in rollbacks.warnings(rollouts):
+        print_diagnostic(f"warning: {warning}")
+        warnings.append(warning)
+    is_complete = _print_report(
+        rollouts, goal, selection, warnings, is_reliable=is_reliable, as_json=arguments.json
+    )
+    return exit_codes.CHECK_FAILED if goal and not is_complete else exit_codes.OK
+
+
+def _print_report(
+    rollouts: list[Rollout],
+    goal: Goal | None,
+    selection: Selection,
+    warnings: list[str],
+    *,
+    is_reliable: bool,
+    as_json: bool,
+) -> bool:
+    """Return whether nothing is left to wait for."""
     now = datetime.now(UTC)
     waiting = report.waiting_lines(rollouts)
     skipped = report.skipped_lines(rollouts)
     is_complete = is_reliable and not waiting
-    if arguments.json:
+    if as_json:
         entries = [report.to_json(rollout, now) for rollout in rollouts]
         print_json(
             {
@@ -120,7 +145,7 @@ def run(arguments: argparse.Namespace) -> int:
         summary = _summary(goal, selection, skipped, is_waiting=bool(waiting), is_reliable=is_reliable)
         overrides = report.override_lines(rollouts, now)
         print_output("\n".join([report.region_table(rollouts), "", *overrides, *waiting, summary]).rstrip())
-    return exit_codes.CHECK_FAILED if goal and not is_complete else exit_codes.OK
+    return is_complete
 
 
 def _read_rollouts(

@@ -48,6 +48,13 @@ class HubClient:
             )
         return sequence(response, "items")
 
+    def events(self, uid: str) -> list[Manifest] | None:
+        """Return the events of one Application, or None without the permission to list them."""
+        response = self.get(
+            f"/api/v1/namespaces/{self.namespace}/events?fieldSelector=involvedObject.uid={uid}"
+        )
+        return None if isinstance(response, AccessDenied) else sequence(response, "items")
+
 
 @contextmanager
 def open_hub(kubectl: Kubectl, namespace: str) -> Iterator[HubClient]:

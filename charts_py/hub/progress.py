@@ -6,8 +6,8 @@ depends on a health check that can be missing.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import NamedTuple
 
@@ -18,6 +18,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.hub.application import LiveApplication, RolloutBlocker
 from charts_py.hub.override_status import Override, find_overrides
 from charts_py.hub.reachability import with_reachability
+from charts_py.hub.rollbacks import Exposure
 
 
 class Goal(NamedTuple):
@@ -51,6 +52,11 @@ class Rollout:
     overrides: Sequence[Override] = ()
     skipped: Sequence[LiveApplication] = ()
     """The overridden, held and lost regions that do not run the awaited commit."""
+    releases: Mapping[str, str] = field(default_factory=dict)
+    """The commit that introduced the manifests that each Application has applied, by its name."""
+    exposures: Sequence[Exposure] = ()
+    rollback_command: str | None = None
+    """The command that rolls back the regions in `exposures`."""
 
 
 def find_rollouts(

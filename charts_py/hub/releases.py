@@ -1,17 +1,18 @@
-"""Decide which release a region runs, and which release it ran before.
+"""Read from an Application which releases its region has had.
 
-Argo CD adds a commit to an Application's history only when a complete sync succeeds. The history therefore
-lacks the commits that the region skipped, and a release that is stuck or was rejected.
+Argo CD adds a commit to an Application's history when a complete sync succeeds, whether or not the release
+becomes healthy. The history lacks the commits that the region skipped, and the syncs that did not finish.
 """
 
 from __future__ import annotations
 
-from itertools import pairwise
+from collections.abc import Sequence
 
 from charts_py.contract.accessors import mappings, text
+from charts_py.contract.manifest import Manifest
 from charts_py.hub.application import LiveApplication
 from charts_py.hub.commits import COMMIT
-from charts_py.hub.layer_history import LayerHistory
+from charts_py.hub.events import Sync, sync_starts
 
 
 def current_release(application: LiveApplication) -> str:
@@ -21,49 +22,35 @@ def current_release(application: LiveApplication) -> str:
     return _last_attempt(application)
 
 
-def newest_release(application: LiveApplication) -> str:
-    """Return the release from which a rollback starts. The cluster may have rejected it."""
+def pending_release(application: LiveApplication) -> str:
+    """Return the commit that the region should sync next, or "". The cluster may have rejected it."""
     if application.status("sync", "status") == "Synced":
-        # A later commit that needed no sync is not a release, even if its files differ.
-        return _last_attempt(application)
-    for revision in (application.target, application.compared):
-        if COMMIT.fullmatch(revision):
-            return revision
-    return _last_attempt(application)
+        return ""  # A later commit that needed no sync is not a release, even if its files differ.
+    return next(filter(COMMIT.fullmatch, (application.target, application.compared)), "")
 
 
-def previous_release(application: LiveApplication, git: LayerHistory) -> str:
-    """Return the last commit with other manifests that the region ran before its newest release, or ""."""
-    later = newest_release(application)
-    if not later:
-        return ""
-    newest_content = git.content(later)
+def syncs(application: LiveApplication, events: Sequence[Manifest] = ()) -> list[Sync]:
+    """Return the known syncs, oldest first. One sync can appear several times in a row."""
+    finished = []
+    for entry in mappings(application.manifest, "status", "history"):
+        end = text(entry, "deployedAt")
+        start = text(entry, "deployStartedAt") or end
+        finished.append(Sync(commit=text(entry, "revision"), started=start, finished=end))
 
-    for commit in reversed(_history(application)):
-        content = git.content(commit)
-        if not git.is_ancestor(commit, later):
-            continue  # the region was rolled back from this commit
-        if content and content != newest_content:
-            return commit
-        later = commit
-    return ""
+    # The history has a limited length, so an older event does not stand for an unfinished sync.
+    oldest = finished[0].started if finished else ""
+    started = [each for each in sync_starts(events) if each.started > oldest]
+    known = sorted([*finished, *started], key=lambda each: each.started)
 
-
-def rolled_back_releases(application: LiveApplication, git: LayerHistory) -> list[str]:
-    """Return the commits from which the region was rolled back, except those that this clone lacks."""
-    revisions = [*_history(application), _last_attempt(application), application.target]
-    commits = []
-    for commit, following in pairwise(filter(COMMIT.fullmatch, revisions)):
-        if commit == following or commit in commits:
-            continue
-        if git.is_ancestor(following, commit) and not git.has_same_manifests(commit, following):
-            commits.append(commit)
-    return commits
-
-
-def _history(application: LiveApplication) -> list[str]:
-    return [text(entry, "revision") for entry in mappings(application.manifest, "status", "history")]
+    last = Sync(commit=_last_attempt(application), started=application.status("operationState", "startedAt"))
+    if not known or not last.started or last.started >= known[-1].started:
+        known.append(last)
+    return [each for each in known if COMMIT.fullmatch(each.commit)]
 
 
 def _last_attempt(application: LiveApplication) -> str:
-    return application.status("operationState", "syncResult", "revision") or application.applied
+    return (
+        application.status("operationState", "syncResult", "revision")
+        or application.status("operationState", "operation", "sync", "revision")
+        or application.applied
+    )

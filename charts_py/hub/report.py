@@ -12,11 +12,13 @@ from charts_py.contract.program.wording import align_columns, short_duration
 from charts_py.hub.application import LiveApplication, RolloutBlocker
 from charts_py.hub.commits import COMMIT
 from charts_py.hub.diagnosis.result import Diagnosis
+from charts_py.hub.layer_history import FETCH_ADVICE
 from charts_py.hub.override_status import Override, Start
 from charts_py.hub.progress import Rollout
 from charts_py.hub.reachability import connection_error
 
 _MAX_CAUSES: Final = 8
+_UNRESOLVED: Final = "*"
 
 _OVERRIDE_STATES: Final = {
     "pending": "is not in effect yet",
@@ -30,9 +32,11 @@ def to_json(rollout: Rollout, now: datetime) -> dict[str, Any]:
         "environment": rollout.identity.environment or None,
         "layer": rollout.identity.layer,
         "waiting_for": asdict(rollout.obstacle) if rollout.obstacle else None,
-        "regions": [_region_json(region) for region in rollout.regions],
+        "regions": [_region_json(rollout, region) for region in rollout.regions],
         "overrides": [_override_json(override, now) for override in rollout.overrides],
         "skipped_regions": list(dict.fromkeys(region.region for region in rollout.skipped)),
+        "affected_regions": [exposure.to_json() for exposure in rollout.exposures],
+        "rollback_command": rollout.rollback_command,
     }
 
 
@@ -50,11 +54,12 @@ def _override_json(override: Override, now: datetime) -> dict[str, Any]:
     }
 
 
-def _region_json(region: LiveApplication) -> dict[str, Any]:
+def _region_json(rollout: Rollout, region: LiveApplication) -> dict[str, Any]:
     return {
         "region": region.region,
         "application": region.name,
         "revision": region.applied or None,
+        "release": rollout.releases.get(region.name),
         "sync": region.status("sync", "status") or "Unknown",
         "health": region.health,
         "lost": region.is_lost,
@@ -65,7 +70,12 @@ def region_table(rollouts: Sequence[Rollout]) -> str:
     rows = [["LAYER", "REGION", "RUNS", "SYNC", "HEALTH"]]
     for rollout in rollouts:
         rows += [_row(rollout, region) for region in rollout.regions]
-    return "\n".join(align_columns(rows))
+    lines = align_columns(rows)
+    if any(row[2].endswith(_UNRESOLVED) for row in rows):
+        lines.append(
+            f"{_UNRESOLVED} The layer's release can be older than this commit. To find it, {FETCH_ADVICE}."
+        )
+    return "\n".join(lines)
 
 
 def _row(rollout: Rollout, region: LiveApplication) -> list[str]:
@@ -73,7 +83,11 @@ def _row(rollout: Rollout, region: LiveApplication) -> list[str]:
     layer = rollout.identity.layer
     if region.is_add_on:
         layer += "/" + region.name.partition(f"-{environment}-{region.region}-")[2]
-    revision = region.applied[:8] if COMMIT.fullmatch(region.applied) else region.applied
+    revision = region.applied
+    if region.name in rollout.releases:
+        revision = rollout.releases[region.name][:8]
+    elif COMMIT.fullmatch(revision):
+        revision = revision[:8] + ("" if region.is_add_on else _UNRESOLVED)
     remark = _remark(region)
     health = f"{region.health} ({remark})" if remark else region.health
     sync = region.status("sync", "status") or "Unknown"
@@ -101,6 +115,9 @@ def override_lines(rollouts: Sequence[Rollout], now: datetime) -> list[str]:
             if override.holds:
                 line += f" It holds {', '.join(override.holds)}."
             lines.append(line)
+        lines += [f"{_name(rollout)} in {exposure}." for exposure in rollout.exposures]
+        if rollout.rollback_command:
+            lines.append(f"  To roll back there too, run: {rollout.rollback_command}")
     return lines
 
 

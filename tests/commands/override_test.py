@@ -149,7 +149,10 @@ def report_history(hub, repository, region, commits):
     application = deepcopy(applications[f"novacron-lab-{region.name}-app-shop"])
     application["spec"]["source"]["targetRevision"] = commits[-1]
     status = argocd_hub.healthy_status(application, "2026-01-01T00:00:00Z")
-    status["history"] = [{**status["history"][0], "revision": commit} for commit in commits]
+    status["history"] = [
+        {**status["history"][0], "revision": commit, "deployedAt": f"2026-01-0{day}T00:00:00Z"}
+        for day, commit in enumerate(commits, start=1)
+    ]
     argocd_hub.apply(hub, {**application, "status": status})
 
 

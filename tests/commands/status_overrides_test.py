@@ -8,13 +8,14 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from charts_py.commands import status
+from charts_py.commands import override_hub, status
 from charts_py.contract import labels
 from charts_py.hub.files import read_hub_files
 from charts_py.resources.prerequisites.prerequisites import AccessDenied
 from tests.harness.git_repository import GitRepository
 from tests.in_process_cli import novacron_output
 from tests.repository import Repository, git
+from tests.review.overridden_fleet import settings
 
 pytestmark = pytest.mark.slow
 
@@ -39,6 +40,23 @@ class Lab:
         file = self.fleet.root / "fleet/manifests/lab/shop/namespace.yaml"
         file.parent.mkdir(parents=True)
         file.write_text("{apiVersion: v1, kind: Namespace, metadata: {name: shop}}")
+
+    def connect(self, monkeypatch):
+        hub = SimpleNamespace(
+            applications=self.live.values, get=lambda _: AccessDenied(reason="permission denied")
+        )
+        kubectl = SimpleNamespace(context="hub", server=lambda: "https://hub.example.com")
+        monkeypatch.setattr(status.contexts, "for_hub", lambda *_: kubectl)
+        for module in (status, override_hub):
+            monkeypatch.setattr(module, "open_hub", lambda *_: nullcontext(hub))
+
+    def release(self, version, **overrides):
+        file = self.fleet.root / "fleet/manifests/lab/shop/settings.yaml"
+        file.write_text(yaml.safe_dump(settings(version)))
+        self.synth(**overrides)
+        commit = self.origin.push(f"Release {version}")
+        self.sync()
+        return commit
 
     def synth(self, **overrides):
         self.settings["argocd"]["layers"] = {self.layer: {"overrides": overrides}}
@@ -77,12 +95,7 @@ def shown_override(fleet, code):
 )
 def test_override_is_shown_from_its_merge_until_the_region_rejoins(tmp_path, monkeypatch, mode, layer, held):
     lab = Lab(tmp_path, mode, layer, ["west", *held])
-    hub = SimpleNamespace(
-        applications=lab.live.values, get=lambda _: AccessDenied(reason="permission denied")
-    )
-    kubectl = SimpleNamespace(context="hub", server=lambda: "https://hub.example.com")
-    monkeypatch.setattr(status.contexts, "for_hub", lambda *_: kubectl)
-    monkeypatch.setattr(status, "open_hub", lambda *_: nullcontext(hub))
+    lab.connect(monkeypatch)
     monkeypatch.setenv("GIT_COMMITTER_DATE", WRITTEN)
     lab.synth()
     good = lab.origin.push("Good release")
@@ -117,3 +130,59 @@ def test_override_is_shown_from_its_merge_until_the_region_rejoins(tmp_path, mon
     assert shown_override(lab.fleet, code=1) == ("removed", MERGED, True)
     lab.sync()
     assert f"Commit {head[:8]} is rolled out." in novacron_output(lab.fleet, *WAIT)
+
+
+@pytest.fixture
+def three_regions(tmp_path, monkeypatch):
+    lab = Lab(tmp_path, "hub", "app/shop", ["east", "west", "north"])
+    lab.connect(monkeypatch)
+    return lab
+
+
+def shop_status(fleet, code):
+    return json.loads(novacron_output(fleet, *WAIT, "--json", code=code))["rollouts"][-1]
+
+
+def affected(report):
+    return {each["region"]: each["release"] for each in report["affected_regions"]}
+
+
+def test_status_shows_the_release_of_the_layer_and_not_a_later_commit(three_regions):
+    lab = three_regions
+    release = lab.release(1)
+    later = lab.origin.push("Another team's change")
+    lab.sync()
+    regions = shop_status(lab.fleet, code=0)["regions"]
+    assert {(each["release"], each["revision"]) for each in regions} == {(release, later)}
+    assert novacron_output(lab.fleet, "status", "--layer=app/shop").count(f" {release[:8]} ") == 3
+
+    shallow = novacron_output(lab.clone("shallow"), "status")
+    assert f"{later[:8]}*" in shallow
+    assert "git fetch --unshallow" in shallow
+
+
+@pytest.mark.parametrize("sends_revert", [False, True])
+def test_wait_fails_while_a_region_is_held_at_the_release_that_was_rolled_back(three_regions, sends_revert):
+    lab = three_regions
+    good, bad = lab.release(1), lab.release(2)
+    lab.origin.push("Another team's change")
+    lab.sync()
+
+    command = ("override", "--layer=app/shop", "--region=west", f"--commit={good}", "--dry-run")
+    assert "east, north may also run" in novacron_output(lab.fleet, *command)
+    report = json.loads(novacron_output(lab.fleet, *command, "--context=hub", "--json"))
+    assert affected(report) == {"east": bad, "north": bad}
+    assert report["rollback_command"].endswith("--region east --region north --previous --context hub")
+
+    lab.release(2, west=good)
+    assert affected(shop_status(lab.fleet, code=1)) == {"east": bad, "north": bad}
+    revert = lab.release(1, west=good)
+    if sends_revert:
+        lab.release(1, west=revert)
+    output = novacron_output(lab.fleet, *WAIT, code=1)
+    assert f"north-app-shop: it is held at release {bad[:8]}" in output
+    assert "--layer app/shop --region north --previous" in output
+    assert affected(shop_status(lab.clone("shallow"), code=1)) == {"north": bad}
+
+    lab.release(1, west=good, north=good)
+    assert affected(shop_status(lab.fleet, code=0)) == {}

@@ -34,11 +34,14 @@ class Runbook:
 
     def run(self, substring: str, region: Region = WEST, **variables: str) -> str:
         """Run the code block that contains `substring`, and return its output and its warnings."""
+        return self.shell(guides.command("../runbooks/bad-release", substring), region, **variables)
+
+    def shell(self, command: str, region: Region = WEST, **variables: str) -> str:
         script = [
             "exec 2>&1",
             f'novacron() {{ {shlex.join(NOVACRON)} "$@"; }}',
             "HUB=$(kubectl config current-context)",
-            guides.command("../runbooks/bad-release", substring),
+            command,
         ]
         variables = {"ENVIRONMENT": ENVIRONMENT, "LAYER": "app/shop", "REGION": region.name, **variables}
         variables |= {"PATH": f"{BINARIES}{os.pathsep}{os.environ['PATH']}", "PYTHONPATH": str(ROOT)}

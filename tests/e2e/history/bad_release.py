@@ -5,6 +5,7 @@ Nobody refreshes an Application or terminates a sync, and the retries take their
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable
 from dataclasses import replace
@@ -107,6 +108,37 @@ class _Incident:
         self._runbook.run("--wait")
         check_equal("the shop's releases", [_FIXED] * 3, [self._release("shop", each) for each in THREE])
 
+    def release_failed_fix(self) -> None:
+        """The caller keeps the new pods of the first region from starting."""
+        del self._held["shop", NORTH]
+        for number in (_BAD, _FIXED):
+            self._bad_commit = self._runbook.release("shop", number)
+            self._wait(f"release {number} waits for its pods", lambda: self._waits_for_pods(EAST))
+
+        output = self._runbook.run("--previous", EAST)
+        check_contains(f"east is overridden with commit {self._good_commit[:8]}", output)
+        check_contains("it was healthy in this region until", output)
+        check_contains("because it did not become healthy", output)
+
+    def merge_rollback_too_late(self) -> None:
+        self._wait("north has the release", lambda: argo.is_settled(self._shop(NORTH), self._bad_commit), 300)
+        self._runbook.deploy()
+        self._wait("east is healthy", lambda: argo.is_settled(self._shop(EAST), self._good_commit))
+        output = self._runbook.shell("! novacron status --wait --timeout 10 --layer app/shop")
+        check_contains(f"it is held at release {self._bad_commit[:8]}, which was rolled back in east", output)
+
+    def roll_back_held_regions(self) -> None:
+        (command,) = re.findall("there too, run: (.*)", self._runbook.run("git pull"))
+        self._runbook.shell(command)
+        self._runbook.deploy()
+        self._runbook.run("--wait")
+        check_equal("the shop's releases", [_GOOD] * 3, [self._release("shop", each) for each in THREE])
+
+    def _waits_for_pods(self, region: Region) -> bool:
+        status = self._shop(region)["status"]
+        is_synced = status["history"][-1]["revision"] == self._bad_commit
+        return bool(is_synced and status["health"]["status"] == "Progressing")
+
     def _wait_for_override(self, purpose: str, region: Region, release: int) -> None:
         head = self._clusters.git.head
 
@@ -183,7 +215,18 @@ def _bad_release(testbed: Testbed, setup: Setup = HUB) -> None:
     incident.rejoin()
 
 
+def _failed_fix(testbed: Testbed) -> None:
+    """a rollback skips a release that was never ready, and status names the regions that it holds too late"""
+    clusters = deploy(testbed, FLEET).clusters
+    incident = _Incident(clusters)
+    with faults.cordoned(clusters, EAST.cluster):
+        incident.release_failed_fix()
+    incident.merge_rollback_too_late()
+    incident.roll_back_held_regions()
+
+
 CASES: Final[dict[str, Callable[[Testbed], None]]] = {
     "bad-release": _bad_release,
+    "failed-fix": _failed_fix,
     "bad-release-on-kubernetes-1.35": partial(_bad_release, setup=replace(HUB, hub_kubernetes="1.35")),
 }
