@@ -27,6 +27,7 @@ from charts_py.contract.repository import (
     APP,
     ARGOCD,
     EDITOR_SCHEMA,
+    FORGOTTEN_FILE,
     GENERATED,
     OVERRIDES,
     containing_layer_directory,
@@ -121,6 +122,9 @@ class Sources:
         self._unmatched_app_lines: list[Cause | str] = []
         self._manifests = ManifestCauses(root, sources, self._read_at_base, self.fleet_file)
         self._fallback = UPGRADE if self._upgraded else UNKNOWN
+        forgotten = f"{ARGOCD}/{FORGOTTEN_FILE}"
+        if not self._upgraded and forgotten in paths and self._read_at_base(forgotten):
+            self._fallback = "novacron synth --forget-removed"
 
     def fleet_file(self, environment: str) -> RawFleetFile | None:
         return self._fleet(environment).new

@@ -53,11 +53,7 @@ def _merge_base(root: Path, environments: Sequence[Environment]) -> str:
     refs = []
     for revision in sorted({environment.argocd.revision for environment in environments}):
         refs += git.merged_refs(root, revision)
-
-    bases = []
-    for parent in git.existing_commits(root, ["HEAD", "MERGE_HEAD"]):
-        bases += git.run_git(root, "merge-base", "--", parent, *refs).stdout.decode().split()
-    return git.git_output(root, "merge-base", "--independent", *bases).split()[0] if bases else "HEAD"
+    return git.newest_merged_commit(root, refs, git.existing_commits(root, ["HEAD", "MERGE_HEAD"])) or "HEAD"
 
 
 def date_before_overrides(root: Path, base: str) -> datetime.date | None:

@@ -48,11 +48,10 @@ def resolve_base(root: Path, ref: str | None, other_branches: Callable[[], Seque
             )
         return result.stdout.decode().strip()
     merging = run_git(root, "rev-parse", "--verify", "--quiet", "MERGE_HEAD").stdout.decode().split()
-    for main in _base_refs(other_branches):
+    for branch in _base_branches(other_branches):
         # During a merge, the working tree also has the commits of MERGE_HEAD.
-        result = run_git(root, "merge-base", main, "HEAD", *merging)
-        if result.returncode == 0:
-            return result.stdout.decode().strip()
+        if base := newest_merged_commit(root, merged_refs(root, branch), ["HEAD", *merging]):
+            return base
     if run_git(root, "rev-parse", "--verify", "--quiet", "HEAD").returncode != 0:
         raise UserError(
             f"{root.absolute()} is not in a Git repository, or the repository has no commits; commit the "
@@ -63,10 +62,19 @@ def resolve_base(root: Path, ref: str | None, other_branches: Callable[[], Seque
     raise UserError("found no main or master branch to compare with; name a commit: novacron diff COMMIT")
 
 
-def _base_refs(other_branches: Callable[[], Sequence[str]]) -> Iterator[str]:
-    yield from MAIN_BRANCHES
-    for branch in other_branches():
-        yield from branch_refs(branch)
+def _base_branches(other_branches: Callable[[], Sequence[str]]) -> Iterator[str]:
+    yield "HEAD"
+    yield from other_branches()
+
+
+def newest_merged_commit(root: Path, refs: Sequence[str], heads: Sequence[str] = ("HEAD",)) -> str | None:
+    """Return the newest commit that `heads` share with any of the `merged_refs`, or None."""
+    bases = set()
+    for ref in refs:
+        bases.update(run_git(root, "merge-base", "--", ref, *heads).stdout.decode().split())
+    if len(bases) > 1:
+        return git_output(root, "merge-base", "--independent", *sorted(bases)).split()[0]
+    return next(iter(bases), None)
 
 
 def shallow_advice(root: Path) -> str:
@@ -92,7 +100,7 @@ def merged_refs(root: Path, revision: str) -> list[str]:
     """
     usual = MAIN_BRANCHES if revision == "HEAD" else branch_refs(revision)
     candidates = [usual]
-    for remote in git_output(root, "remote").split():
+    for remote in run_git(root, "remote").stdout.decode().split():
         branches = [ref.removeprefix("origin/") for ref in usual if ref.startswith("origin/")]
         candidates.append(tuple(f"refs/remotes/{remote}/{branch}" for branch in branches))
 

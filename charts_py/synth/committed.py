@@ -108,11 +108,8 @@ def _read_history(root: Path, branches: Collection[str]) -> _History:
 def _merge_bases(root: Path, branches: Collection[str]) -> Iterator[str]:
     """Yield the merge base of HEAD with each branch that this clone has, preferring the remote branch."""
     for branch in sorted(branches):
-        for ref in git.branch_refs(branch):
-            result = git.run_git(root, "merge-base", "--", "HEAD", ref)
-            if result.returncode == 0:
-                yield result.stdout.decode().strip()
-                break
+        if base := git.newest_merged_commit(root, git.merged_refs(root, branch)):
+            yield base
 
 
 def _combine(history: _History, forgotten: int) -> Committed:

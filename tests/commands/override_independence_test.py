@@ -173,6 +173,25 @@ def test_overrides_work_in_the_clone_of_an_outdated_fork(tmp_path):
     assert "is not merged" in refused.stderr
 
 
+def test_outdated_fork_does_not_restore_what_another_team_has_forgotten(tmp_path):
+    (tmp_path / "upstream").mkdir()
+    upstream = OverriddenFleet.with_layout(tmp_path / "upstream")
+    upstream.release(shop=[settings(1), settings(1, "kube-system")])
+    git(tmp_path, "clone", "-q", "--bare", "upstream", "fork.git")
+    upstream.release(shop=[settings(1)])
+    novacron_output(upstream, "synth", "--forget-removed")
+    assert upstream.report(code=0)["verdicts"][0]["causes"] == ["novacron synth --forget-removed"]
+    upstream.commit()
+
+    git(tmp_path, "clone", "-q", "fork.git", "clone")
+    clone = OverriddenFleet(root=tmp_path / "clone")
+    git(clone.root, "remote", "add", "company", "../upstream")
+    git(clone.root, "pull", "-q", "company", "main")
+    novacron_output(clone, "synth", "--check")
+    clone.run_override("--commit=HEAD", "payments")
+    assert "kube-system" not in git(clone.root, "diff") + novacron_output(clone, "diff")
+
+
 def test_synth_repairs_the_conflict_of_a_revert_with_an_override(tmp_path):
     fleet = OverriddenFleet.with_layout(tmp_path)
     hook = settings(2)
