@@ -54,6 +54,7 @@ def build_report(
     from charts_py.generated_files.hand_written_files import hand_written_files
     from charts_py.inputs.documents import is_manifest_file
     from charts_py.review.fleet.add_on_upgrades import with_upgrade_risks
+    from charts_py.review.fleet.overrides.rejected_images import review_new_images
     from charts_py.review.fleet.unread_files import unread_files
     from charts_py.review.review import sort_verdicts
 
@@ -71,7 +72,9 @@ def build_report(
     generated = _with_chart_objects(root, files, manifests.verdicts, sources, fetch=fetch)
     verdicts = with_upgrade_risks(generated.verdicts, root, base, comparison.paths)
     verdicts = _with_missing_image_entries(root, verdicts)
-    verdicts = _with_rejected_images(root, base, verdicts, files, destinations)
+    edited = {file.path for file in files if file.path.startswith(f"{GENERATED}/")}
+    images = review_new_images(root, base, verdicts, edited, destinations.after.deployed)
+    verdicts = list(images.verdicts)
     waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
     verdicts = [apply_waivers(verdict, waivers, sources.waiver_date) for verdict in verdicts]
 
@@ -98,7 +101,13 @@ def build_report(
             *freshness.risks,
         ],
         base=base,
-        notes=[*manifests.notes, *user_applications.notes, *generated.notes, *unused_inputs.notes],
+        notes=[
+            *manifests.notes,
+            *user_applications.notes,
+            *generated.notes,
+            *images.notes,
+            *unused_inputs.notes,
+        ],
         suggested_settings=user_applications.suggested_settings,
     )
 
@@ -153,27 +162,6 @@ def _with_missing_image_entries(root: Path, verdicts: list[Verdict]) -> list[Ver
     from charts_py.review.fleet.untagged_images import with_missing_entries
 
     return with_missing_entries(verdicts, root / "fleet")
-
-
-def _with_rejected_images(
-    root: Path, base: str, verdicts: list[Verdict], files: Sequence[ChangedFile], destinations: Destinations
-) -> list[Verdict]:
-    """Only edited manifests count, so that this never blocks a change that sets or removes an override."""
-    from charts_py.review.fleet.overrides.history import read_overrides
-
-    edited = {file.path for file in files if file.new and file.path.startswith(f"{GENERATED}/")}
-    records = read_overrides(root, base) if edited else []
-    if not records:
-        return verdicts
-
-    from charts_py.review.fleet.overrides.rejected_images import rejected_images, with_rollback_risks
-
-    rejected = rejected_images(root, base, records)
-    deployed = destinations.after.deployed
-    return [
-        verdict if edited.isdisjoint(verdict.files) else with_rollback_risks(verdict, rejected, deployed)
-        for verdict in verdicts
-    ]
 
 
 def _check_freshness(

@@ -131,7 +131,7 @@ def run(arguments: argparse.Namespace) -> int:
         lines = [
             f"{edit.file}: {layer.name}",
             *output.region_lines(results, held),
-            *output.other_region_lines(layer, others),
+            *output.other_region_lines(layer, others, choices[0].commit),
         ]
         print_output("\n".join([*lines, *output.next_steps(results, dry_run=arguments.dry_run)]))
     return exit_codes.OK

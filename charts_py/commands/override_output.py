@@ -78,12 +78,13 @@ def rollback_command(layer: Layer, others: OtherRegions) -> str | None:
     return layer.command([each.region for each in others.exposed]) if others.exposed else None
 
 
-def other_region_lines(layer: Layer, others: OtherRegions) -> list[str]:
+def other_region_lines(layer: Layer, others: OtherRegions, commit: str | None) -> list[str]:
+    """`commit` is the override. A region whose Argo CD was not read may be out of reach for --previous."""
     lines = [f"  {exposure}" for exposure in others.exposed]
     if others.exposed:
         lines.append(f"    to roll back there too, run: {rollback_command(layer, others)}")
     if others.unchecked:
-        command = override_command(layer.environment.name, layer.name, ["REGION"], None)
+        command = override_command(layer.environment.name, layer.name, ["REGION"], None, commit)
         lines += [
             f"  {', '.join(others.unchecked)} may also run a release that this override avoids",
             f"    check with `novacron status`, and for each region that does, run: {command}",

@@ -40,10 +40,10 @@ from charts_py.fleet.promotion_pairs import FilePair, Promotion
 from charts_py.fleet.read import read_sources
 from charts_py.fleet.release import PlatformRelease, release_values, running_release
 from charts_py.fleet.write import check_edited, write_files
-from charts_py.inputs.git import existing_commits, find_git_root
+from charts_py.inputs.git import existing_commits, find_git_root, shallow_advice
 from charts_py.inputs.positions import KeyPath
 from charts_py.review.fleet.overrides.history import read_overrides
-from charts_py.review.fleet.overrides.rejected_images import RejectedImage, rejected_images
+from charts_py.review.fleet.overrides.rejected_images import UNCHECKED, RejectedImage, rejected_images
 from charts_py.synth.streams import print_diagnostic, print_output
 
 HELP = "set the version and image digests in the fleet files, or promote them from another environment"
@@ -191,6 +191,8 @@ def _warn_about_downgrades(plan: _Plan) -> None:
 def _warn_about_rollbacks(plan: _Plan, root: Path) -> None:
     if not plan.changes or find_git_root(root) is None or not existing_commits(root, ["HEAD"]):
         return
+    if advice := shallow_advice(root):
+        print_diagnostic(f"warning: {UNCHECKED}: {advice}")
     rejected = rejected_images(root, "HEAD", read_overrides(root, "HEAD"))
     for change in plan.changes:
         if match := next((each for each in rejected if _deploys(plan, change, each)), None):

@@ -86,3 +86,14 @@ def test_second_promotion_after_a_finished_rollback_is_a_danger(fleet):
     fleet.merge()
     fleet.override("production", "--remove")
     fleet.promote(is_rolled_back=True)
+
+
+def test_shallow_clone_says_that_it_cannot_check(fleet, tmp_path_factory):
+    fleet.override("lab", "--commit=HEAD^")
+    clone = TwoEnvironments(root=tmp_path_factory.mktemp("shallow"))
+    git(fleet.root, "clone", "--quiet", "--depth=1", fleet.root.as_uri(), str(clone.root))
+    assert "git fetch --unshallow" in novacron(clone, "release", "--from=lab").stderr
+    clone.set_objects()
+    assert any(
+        "could not check whether a region was rolled back" in note for note in clone.report(code=0)["notes"]
+    )

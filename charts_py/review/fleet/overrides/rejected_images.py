@@ -5,16 +5,19 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Final
 
 from charts_py.contract.image_reference import Image
 from charts_py.contract.risks import RiskRule
 from charts_py.inputs.documents import is_manifest_file, parse_objects
-from charts_py.inputs.git import git_paths, read_at_commit
+from charts_py.inputs.git import git_paths, read_at_commit, shallow_advice
 from charts_py.resources.argocd.deployed import Deployed
-from charts_py.review.fleet.overrides.history import OverrideRecord, avoided_commits
+from charts_py.review.fleet.overrides.history import OverrideRecord, avoided_commits, read_overrides
 from charts_py.review.fleet.overrides.pins import RegionLayer
 from charts_py.review.images import find_images, image_changes, is_same_build
-from charts_py.review.model import Risk, Verdict, configuration
+from charts_py.review.model import Report, Risk, Verdict, configuration
+
+UNCHECKED: Final = "could not check whether a region was rolled back from the new images"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -42,7 +45,7 @@ def rejected_images(root: Path, tip: str, records: Sequence[OverrideRecord]) -> 
         images: set[Image] = set()
         for commit in avoided_commits(root, record):
             options = ("--name-only", "--no-renames", "--relative")
-            changed = git_paths(root, "diff", *options, f"{commit}^", commit, "--", record.directory)
+            changed = git_paths(root, "diff", *options, record.commit, commit, "--", record.directory)
             paths.update(changed)
             images |= _images_at(root, commit, changed)
 
@@ -63,14 +66,33 @@ def _images_at(root: Path, commit: str, paths: Collection[str]) -> set[Image]:
     return images
 
 
-def with_rollback_risks(verdict: Verdict, rejected: Sequence[RejectedImage], deployed: Deployed) -> Verdict:
-    return replace(verdict, risks=(*_risks(verdict, rejected, deployed), *verdict.risks))
+def review_new_images(
+    root: Path, base: str, verdicts: Sequence[Verdict], edited: Collection[str], deployed: Deployed
+) -> Report:
+    """Add the risks to the verdicts of the `edited` files. Setting or removing an override edits none."""
+    if not edited:
+        return Report(verdicts=verdicts)
+    rejected = rejected_images(root, base, read_overrides(root, base))
+    advice = shallow_advice(root)
+
+    reviewed, notes = [], []
+    for verdict in verdicts:
+        is_edited = any(path in edited for path in verdict.files)
+        risks = tuple(_risks(verdict, rejected, deployed)) if is_edited and rejected else ()
+        reviewed.append(replace(verdict, risks=(*risks, *verdict.risks)) if risks else verdict)
+        if is_edited and advice and _new_images(verdict):
+            notes = [f"This report {UNCHECKED}: {advice}."]
+    return Report(verdicts=reviewed, notes=notes)
+
+
+def _new_images(verdict: Verdict) -> list[Image]:
+    changes = image_changes(configuration(verdict.old), configuration(verdict.new))
+    return list(dict.fromkeys(new for _, new in changes if new))
 
 
 def _risks(verdict: Verdict, rejected: Sequence[RejectedImage], deployed: Deployed) -> Iterator[Risk]:
     layers = {RegionLayer.of(each).layer for each in map(deployed.directory_of, verdict.files) if each}
-    changes = image_changes(configuration(verdict.old), configuration(verdict.new))
-    for image in dict.fromkeys(new for _, new in changes if new):
+    for image in _new_images(verdict):
         for each in rejected:
             if each.matches(image) and not _is_another_team(layers, each.place, deployed):
                 yield Risk(
