@@ -137,7 +137,9 @@ def test_owner_can_be_removed_only_after_it_has_handed_over_the_shared_objects(f
     fleet.set_objects("staging/shared", *SHARED_OBJECTS)
     fleet.commit()
     assert f"staging/{REGION}/app/shared" in fleet.effects()[CRD][1]
-    novacron_output(fleet, "diff", "HEAD^", "--fail-on", "danger")
+    # Nothing is deleted, but the new owner's AppProject gains the cluster-scoped kinds.
+    report = novacron_output(fleet, "diff", "HEAD^", "--fail-on", "danger", code=1)
+    assert report.count("DANGER:") == report.count("DANGER: more-rights: the team gains cluster-scoped") == 1
 
     before = fleet.generated_files()
     fleet.remove_environment("dev")
