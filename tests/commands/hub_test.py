@@ -280,15 +280,17 @@ def test_helm_can_update_the_health_checks_after_connect(hub, fleet, helm_upgrad
     assert [each["manager"] for each in hub.request(SETTINGS)["metadata"]["managedFields"]] == ["helm"]
 
 
-def test_connect_does_not_replace_another_fleet(hub, fleet):
-    hub.kubectl("apply", "-f", fleet.root / "argocd/novacron-core.yaml")
-    hub.request(f"{APPLICATIONS}/novacron-core", {"spec": {"source": {"repoURL": "file:///other"}}})
-    assert "file:///other" in refusal(hub, fleet)
-
-
 def change_root(hub, fleet, **source):
-    hub.kubectl("apply", "-f", fleet.root / "argocd/novacron-core.yaml")
-    hub.request(f"{APPLICATIONS}/novacron-core", {"spec": {"source": source}})
+    """Create the root with this source. The previous test's deleted policies can still deny an update."""
+    objects = list(yaml.safe_load_all((fleet.root / "argocd/novacron-core.yaml").read_text()))
+    (root,) = (each for each in objects if each["kind"] == "Application")
+    root["spec"]["source"] |= source
+    hub.kubectl.apply(objects)
+
+
+def test_connect_does_not_replace_another_fleet(hub, fleet):
+    change_root(hub, fleet, repoURL="file:///other")
+    assert "file:///other" in refusal(hub, fleet)
 
 
 @pytest.mark.parametrize("source", [{"repoURL": "file:///other"}, {"path": "other"}])
