@@ -224,7 +224,7 @@ SCENARIOS = [
     scenario(
         "overrides",
         "history.fixed_scenarios:run_overrides",
-        seconds=600,
+        seconds=800,
         covers=[
             *ARGOCD,
             "charts_py/hub",

@@ -117,7 +117,7 @@ class _Incident:
 
         output = self._runbook.run("--previous", EAST)
         check_contains(f"east is overridden with commit {self._good_commit[:8]}", output)
-        check_contains("it was healthy in this region until", output)
+        check_contains("it was healthy in this region", output)
         check_contains("because it did not become healthy", output)
 
     def merge_rollback_too_late(self) -> None:
@@ -129,7 +129,8 @@ class _Incident:
 
     def roll_back_held_regions(self) -> None:
         (command,) = re.findall("there too, run: (.*)", self._runbook.run("git pull"))
-        self._runbook.shell(command)
+        # No later region vouches for north, so its reason must come from the events.
+        check_contains("it was healthy in this region until", self._runbook.shell(command))
         self._runbook.deploy()
         self._runbook.run("--wait")
         check_equal("the shop's releases", [_GOOD] * 3, [self._release("shop", each) for each in THREE])
