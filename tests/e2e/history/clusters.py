@@ -208,7 +208,6 @@ def start_clusters(suite: Suite, name: str, setups: Collection[sources.Setup], s
             # As in production, the Applications notice a commit in a random order.
             "ARGOCD_RECONCILIATION_JITTER": "1s",
             "ARGOCD_APPLICATION_CONTROLLER_SELF_HEAL_BACKOFF_CAP_SECONDS": "2",
-            "ARGOCD_ENABLE_K8S_EVENT": "none",
             "GOGC": "400",  # less garbage collection leaves more CPU for the syncs
         },
     )
