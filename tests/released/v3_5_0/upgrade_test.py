@@ -8,7 +8,7 @@ import pytest
 from tests.released.upgrade import assert_no_unreported_access, objects, run_upgrade
 from tools import build
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.tools]
 
 
 @pytest.fixture(scope="module")
