@@ -126,6 +126,7 @@ def test_without_the_hub_the_error_has_a_git_command_that_lists_the_releases(fle
 
 def test_removal_warns_until_the_bad_release_is_reverted(fleet):
     novacron_output(fleet, *SHOP, "--commit=HEAD^")
+    novacron_output(fleet, "synth")
     git(fleet.root, "add", "--all")
     git(fleet.root, "commit", "--message=Roll back")
     assert "shop/uploads (added)" in novacron(fleet, *SHOP, "--remove", "--dry-run").stderr

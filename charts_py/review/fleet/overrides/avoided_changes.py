@@ -5,13 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from charts_py.contract.accessors import text
-from charts_py.fleet.override_files import OverrideFile, written_commits
-from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.documents import parse_objects
-from charts_py.inputs.git import existing_commits, git_output, git_paths, read_at_commit, read_file
+from charts_py.inputs.git import existing_commits, git_paths, read_at_commit, read_file
 from charts_py.review.change import Change, changes
-from charts_py.review.fleet.overrides.pins import RegionLayer
+from charts_py.review.fleet.overrides.history import adding_commit
 
 
 def remaining_changes(root: Path, base: str, directory: str, override: str) -> list[str]:
@@ -19,8 +16,8 @@ def remaining_changes(root: Path, base: str, directory: str, override: str) -> l
 
     An override avoids the differences between its commit and the commit, up to `base`, that added it.
     """
-    added_in = _adding_commit(root, base, RegionLayer.of(directory), override)
-    if added_in is None:
+    added_in = adding_commit(root, base, directory, override)
+    if added_in is None or not existing_commits(root, [override]):
         return []
 
     options = ("--name-only", "--no-renames", "--relative")
@@ -30,24 +27,6 @@ def remaining_changes(root: Path, base: str, directory: str, override: str) -> l
     for path, pinned, avoided in zip(paths, pinned_files, avoided_files, strict=True):
         remaining += _remaining_in_file(pinned, avoided, read_file(root / path))
     return remaining
-
-
-def _adding_commit(root: Path, base: str, place: RegionLayer, override: str) -> str | None:
-    """The hash alone does not identify an override: another team or an earlier incident can use it too."""
-    if not existing_commits(root, [override]):
-        return None
-
-    fleet_file = f"fleet/{place.environment}.yaml"
-    file = OverrideFile(environment=place.environment, layer=place.layer)
-    oldest = None
-    for commit in git_output(root, "rev-list", "--first-parent", base, "--", fleet_file, file.path).split():
-        settings, entries = read_at_commit(root, commit, [fleet_file, file.path])
-        in_fleet_file = text(read_yaml(settings or b"", fleet_file).mapping, *file.fleet_key(place.region))
-        in_own_file = written_commits(read_yaml(entries or b"", file.path)).get(place.region)
-        if override not in (in_fleet_file, in_own_file):
-            break
-        oldest = commit
-    return oldest
 
 
 def _remaining_in_file(pinned: bytes | None, avoided: bytes | None, current: bytes | None) -> Iterator[str]:

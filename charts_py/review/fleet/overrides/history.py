@@ -14,6 +14,7 @@ from charts_py.review.fleet.overrides.pins import find_pins
 
 _MAX_COMMITS: Final = 200
 """How many changes of `argocd/` are searched. It changes with settings and overrides, not with releases."""
+_ALL_COMMITS: Final = -1
 _MAX_AVOIDED: Final = 50
 
 
@@ -26,11 +27,11 @@ class OverrideRecord:
     """The commit that the region was given when this override ended, or None if it has not ended."""
 
 
-def read_overrides(root: Path, tip: str) -> list[OverrideRecord]:
+def read_overrides(root: Path, tip: str, limit: int = _MAX_COMMITS) -> list[OverrideRecord]:
     """Return the overrides that were merged up to `tip`, oldest first."""
     records: list[OverrideRecord] = []
     current: dict[str, OverrideRecord] = {}
-    for commit, paths in _override_edits(root, tip).items():
+    for commit, paths in _override_edits(root, tip, limit).items():
         before, after = _overrides_in(root, f"{commit}^", paths), _overrides_in(root, commit, paths)
         for directory in sorted({*before, *after}):
             override = after.get(directory)
@@ -43,6 +44,14 @@ def read_overrides(root: Path, tip: str) -> list[OverrideRecord]:
     return [*records, *current.values()]
 
 
+def adding_commit(root: Path, tip: str, directory: str, override: str) -> str | None:
+    """The hash alone does not identify an override: another team or an earlier incident can use it too."""
+    for record in read_overrides(root, tip, _ALL_COMMITS):
+        if record.directory == directory and record.commit == override and record.resumed_at is None:
+            return record.added_in
+    return None
+
+
 def avoided_commits(root: Path, record: OverrideRecord) -> list[str]:
     """Return the releases that the branch had after the override's commit when it was added, oldest first."""
     if not existing_commits(root, [record.commit]):
@@ -52,9 +61,9 @@ def avoided_commits(root: Path, record: OverrideRecord) -> list[str]:
     return git_output(root, "rev-list", *options, span, "--", record.directory).split()
 
 
-def _override_edits(root: Path, tip: str) -> dict[str, list[str]]:
+def _override_edits(root: Path, tip: str, limit: int) -> dict[str, list[str]]:
     """Return the files in which each commit edits an override, oldest first."""
-    options = ("--first-parent", "--reverse", "--min-parents=1", f"--max-count={_MAX_COMMITS}", "--parents")
+    options = ("--first-parent", "--reverse", "--min-parents=1", f"--max-count={limit}", "--parents")
     lines = git_output(root, "rev-list", *options, tip, "--", ARGOCD).splitlines()
     if not lines:
         return {}
