@@ -129,6 +129,14 @@ def test_hold_warns_about_a_release_that_another_region_rolled_back(region, hist
     assert ("--commit" in choice.warning) == warns
 
 
+def test_release_whose_rollback_was_undone_is_only_a_candidate(region):
+    with pytest.raises(UndecidedError) as error:
+        region.choose(previous, "good bad good unrelated fix")
+    newest, older = error.value.candidates
+    assert newest.reason == "it was rolled back in west, and then deployed again"
+    assert older.commit == region.commits["good"]
+
+
 def test_previous_says_how_to_go_back_past_an_override(region):
     choice = region.choose(previous, "old good bad good", override="good")
     assert f"--commit {region.commits['old'][:12]}" in choice.warning

@@ -67,7 +67,7 @@ class AmbiguousHistoryError(UserError):
                 if each.outcome == "failed":
                     lines.append(f"  skipped {release}: {each.reason}")
                     continue
-                command = layer.command([region], each.commit)
+                command = layer.command([region], release.id)
                 lines += [f"  candidate {release}: {each.reason}", f"    {command}"]
                 self._candidates.append(
                     {"region": region, "release": asdict(release), "reason": each.reason, "command": command}
@@ -143,7 +143,9 @@ def other_regions(layer: Layer, choices: Sequence[Choice]) -> OtherRegions:
     rejections = find_rejections(targets, layer.applications, read_overrides(layer.root, "HEAD"))
 
     others = [target for target in targets if target.region not in commits]
-    new = [each for each in rejections if each.instead == commits.get(each.source.region)]
+    # An urgent fix can replace a rollback, and then the other regions still have the release that it avoided.
+    overrides = {*commits.values(), *(choice.target.override for choice in choices)}
+    new = [each for each in rejections if each.source.region in commits and each.instead in overrides]
     unchecked = []
     for target in others:
         has_release = any(each.applies_to(target.git, target.override or each.commit) for each in new)

@@ -57,9 +57,7 @@ def region_lines(results: Sequence[RegionResult], held: Mapping[str, Sequence[st
             lines.append(f"  {result.region} is overridden with commit {result.after[:8]}")
             lines.append(f"    release:    {result.release}")
         elif result.before:
-            lines.append(
-                f"  {result.region} rejoins the rollout, and keeps {result.before[:8]} until its turn"
-            )
+            lines.append(f"  {result.region} rejoins the rollout, and keeps its commit until its turn")
         else:
             lines.append(f"  {result.region} has no override")
         if result.reason:

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
-from itertools import groupby
+from itertools import groupby, pairwise
 
 from charts_py.contract.argocd import order
 from charts_py.contract.manifest import Manifest
@@ -97,7 +97,20 @@ def _with_objections(run: Run, target: Target, evidence: Evidence) -> Run:
         return replace(run, doubt=f"it {rejection}")
     if partial_revert := git.later_revert(run.commit):
         return replace(run, doubt=f"it has a change that was reverted in {partial_revert[:8]}")
+    for region, application in evidence.applications.items():
+        # Its override may have been removed too early.
+        if _went_back_from(git, application, run.commit):
+            return replace(run, doubt=f"it was rolled back in {region}, and then deployed again")
     return run
+
+
+def _went_back_from(git: LayerHistory, application: LiveApplication, release: str) -> bool:
+    for sync, following in pairwise(releases.syncs(application)):
+        had_release = git.has_same_manifests(sync.commit, release)
+        has_left = had_release and not git.has_same_manifests(following.commit, release)
+        if has_left and git.is_ancestor(following.commit, sync.commit):
+            return True
+    return False
 
 
 def _with_promotion(run: Run, target: Target, evidence: Evidence) -> Run:

@@ -94,14 +94,15 @@ def find_rejections(
     targets: Sequence[Target], applications: Mapping[str, LiveApplication], records: Sequence[OverrideRecord]
 ) -> list[Rejection]:
     """Return the rejections of one layer, with the rollbacks first. `applications` are by region."""
-    rejections: list[Rejection] = []
+    rollbacks: list[Rejection] = []
+    avoided: list[Rejection] = []
     for target in targets:
         commits = _commits(target, applications.get(target.region))
-        rejections += _rollbacks(target, commits)
+        rollbacks += _rollbacks(target, commits)
         held = [each.target for each in applications.values() if target.region in each.held_by]
         for record in _own_records(target, records, held):
-            rejections += _avoided(target, record, commits)
-    return sorted(rejections, key=lambda each: not each.is_rollback)
+            avoided += _avoided(target, record, commits)
+    return rollbacks + sorted(avoided, key=lambda each: not each.is_rollback)
 
 
 def rejection_of(target: Target, commit: str, rejections: Sequence[Rejection]) -> Rejection | None:

@@ -57,9 +57,9 @@ def _history_problem(root: Path, revision: str, commit: str) -> str | None:
     if not branches:
         return f"cannot check that commit {commit} is merged, because this clone lacks {revision}; fetch it"
     if not any(_contains(root, branch, commit) for branch in branches):
-        advice = (
-            git.shallow_advice(root) or "merge it, run `git fetch --all`, and use the hash that it has there"
-        )
+        if unshallow := git.shallow_advice(root):
+            return f"cannot check that commit {commit} is merged into {revision}; {unshallow}"
+        advice = "merge it, run `git fetch --all`, and use the hash that it has there"
         return f"commit {commit} is not merged into {revision}; {advice}"
     return None
 

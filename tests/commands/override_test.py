@@ -124,6 +124,19 @@ def test_without_the_hub_the_error_has_a_git_command_that_lists_the_releases(fle
     assert "Release shop 1" in git(fleet.root, *error.splitlines()[-1].split()[1:])
 
 
+def test_urgent_fix_after_a_rollback_names_the_regions_that_may_have_the_bad_release(tmp_path):
+    repository = create(tmp_path)
+    fleet = Repository(root=repository.work)
+    rollback = json.loads(novacron_output(fleet, *SHOP, "--commit=HEAD^", "--json"))
+    novacron_output(fleet, "synth")
+    git(fleet.root, "add", "--all")
+    git(fleet.root, "commit", "--message=Roll back")
+    Runbook(git=repository, environment={}).release("shop", 2)
+
+    fix = json.loads(novacron_output(fleet, *SHOP, "--commit=HEAD", "--json"))
+    assert fix["unchecked_regions"] == rollback["unchecked_regions"] == ["east", "north"]
+
+
 def test_removal_warns_until_the_bad_release_is_reverted(fleet):
     novacron_output(fleet, *SHOP, "--commit=HEAD^")
     novacron_output(fleet, "synth")
