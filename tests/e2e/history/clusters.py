@@ -40,7 +40,7 @@ from tests.repository import write_program
 
 SIMULATED: Final = {
     "Node, Pod status": "by KWOK: pods are scheduled and Ready, their containers don't run",
-    "Argo CD's settings": "no Kubernetes Events, and at most 2 seconds between attempts to self-heal",
+    "Argo CD's settings": "at most 2 seconds between attempts to self-heal",
     "metrics.k8s.io, custom.metrics.k8s.io": "a fixed load per pod",
     "ApplicationSet CRD": "has only the list generator",
 }
