@@ -10,7 +10,12 @@ from pathlib import Path
 from charts_py import contexts
 from charts_py.commands import ROOT_OPTION, exit_codes
 from charts_py.commands import override_output as output
-from charts_py.commands.override_choice import Choice, choose_current, with_rollback_warning
+from charts_py.commands.override_choice import (
+    Choice,
+    choose_current,
+    with_health_warning,
+    with_rollback_warning,
+)
 from charts_py.commands.override_hub import (
     Layer,
     choose_previous_releases,
@@ -205,17 +210,19 @@ def _with_applications(arguments: argparse.Namespace, layer: Layer, selected: Se
 def _choose(arguments: argparse.Namespace, layer: Layer, selected: Sequence[Target]) -> list[Choice]:
     if arguments.remove:
         return [_removal(target, layer.environment) for target in selected]
+
+    live = {
+        each: layer.applications[each.region] for each in layer.targets if each.region in layer.applications
+    }
     if arguments.previous:
-        return choose_previous_releases(layer, selected)
+        others = {target: application for target, application in live.items() if target not in selected}
+        return [with_health_warning(choice, others) for choice in choose_previous_releases(layer, selected)]
 
     if arguments.current:
         choices = [choose_current(target, layer.applications[target.region]) for target in selected]
     else:
         commit = resolve_base(arguments.root, arguments.commit)
         choices = [Choice(target=target, commit=commit) for target in selected]
-    live = {
-        each: layer.applications[each.region] for each in layer.targets if each.region in layer.applications
-    }
     return [with_rollback_warning(choice, live) for choice in choices]
 
 

@@ -155,4 +155,25 @@ def with_rollback_warning(choice: Choice, applications: Mapping[Target, LiveAppl
         f"release {choice.target.git.last_change(choice.commit)} {rollback}, so it may be bad here too. To "
         "leave it, use --previous, or pass an older commit with --commit"
     )
+    return _with_warning(choice, warning)
+
+
+def with_health_warning(choice: Choice, others: Mapping[Target, LiveApplication]) -> Choice:
+    """Warn if the chosen release is unhealthy in other regions. An override can hold them at that release."""
+    if choice.commit is None:
+        return choice
+
+    for target, application in others.items():
+        current = releases.current_release(application)
+        is_failing = application.health in ("Progressing", "Degraded") and target.git.has_layer(current)
+        if is_failing and target.git.has_same_manifests(current, choice.commit):
+            choice = _with_warning(
+                choice,
+                f"{target.region} also runs this release, and is {application.health}. If the release is "
+                "bad there, override that region too",
+            )
+    return choice
+
+
+def _with_warning(choice: Choice, warning: str) -> Choice:
     return replace(choice, warning=f"{choice.warning}; {warning}" if choice.warning else warning)

@@ -6,6 +6,7 @@ from charts_py.commands.override_choice import (
     UndecidedError,
     choose_current,
     choose_previous,
+    with_health_warning,
     with_rollback_warning,
 )
 from charts_py.contract import labels
@@ -58,7 +59,10 @@ class Region:
             "status": {
                 "sync": {"status": sync, "revision": compared},
                 "operationState": {"syncResult": {"revision": attempt}, "startedAt": day(len(ids))},
-                "health": {"status": "Healthy", "lastTransitionTime": "2020-01-01T00:00:00Z"},
+                "health": {
+                    "status": state.get("health", "Healthy"),
+                    "lastTransitionTime": "2020-01-01T00:00:00Z",
+                },
                 "history": [
                     {"revision": commit, "deployedAt": day(index)} for index, commit in enumerate(ids)
                 ],
@@ -127,6 +131,24 @@ def test_hold_warns_about_a_release_that_another_region_rolled_back(region, hist
     assert choice.commit == region.commits["bad"]
     assert ("was rolled back in east" in choice.warning) == warns
     assert ("--commit" in choice.warning) == warns
+
+
+@pytest.mark.parametrize(
+    ("history", "health", "warns"),
+    [
+        pytest.param("old good", "Progressing", True, id="never ready there"),
+        pytest.param("old good", "Degraded", True, id="degraded there"),
+        pytest.param("old good", "Healthy", False, id="healthy there"),
+        pytest.param("old", "Degraded", False, id="another release"),
+        pytest.param("unknown", "Degraded", False, id="missing commit"),
+        pytest.param("", "Progressing", False, id="new region"),
+    ],
+)
+def test_previous_warns_if_its_release_is_unhealthy_in_another_region(region, history, health, warns):
+    east = region.choose(lambda target, live: {replace(target, region="east"): live}, history, health=health)
+    choice = with_health_warning(region.choose(previous, "old good bad"), east)
+    assert choice.commit == region.commits["good"]
+    assert (f"east also runs this release, and is {health}" in choice.warning) == warns
 
 
 def test_release_whose_rollback_was_undone_is_only_a_candidate(region):

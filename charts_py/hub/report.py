@@ -136,7 +136,9 @@ def skipped_lines(rollouts: Sequence[Rollout]) -> list[str]:
     """Return one line for each layer of a region that the awaited commit does not reach."""
     lines = []
     for rollout in rollouts:
-        lines += [f"  {_name(rollout)} in {each.region} ({_remark(each)})" for each in rollout.skipped]
+        for region in rollout.skipped:
+            line = f"  {_name(rollout)} in {region.region} ({_remark(region)})"
+            lines.append(line if region.health == "Healthy" else f"{line}, whose health is {region.health}")
     return list(dict.fromkeys(lines))  # Each add-on has its own Application.
 
 
