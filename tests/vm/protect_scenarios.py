@@ -13,7 +13,9 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
+from unittest.mock import patch
 
+from dwcp_runtime.vms.protect import scratch_space
 from dwcp_runtime.vms.protect.nbd import NbdError
 from dwcp_runtime.vms.protect.qemu import QemuVm
 from dwcp_runtime.vms.recovery_points.store_layout import list_points
@@ -49,7 +51,9 @@ def full_scratch_space(site: Site) -> None:
     scratch_dir.mkdir()
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4M", "small", scratch_dir], check=True)
     try:
-        asyncio.run(_read_until_export_fails(QemuVm(path=vm.qmp, key="test", scratch=scratch_dir)))
+        # Without the floor, this shows what QEMU does if another program fills the volume at once.
+        with patch.object(scratch_space, "MIN_FREE_BYTES", 0):
+            asyncio.run(_read_until_export_fails(QemuVm(path=vm.qmp, key="test", scratch=scratch_dir)))
     finally:
         subprocess.run(["umount", scratch_dir], check=True)
     vm.wait_for_count()

@@ -119,8 +119,8 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
                 "that differ. Also creates a new recovery point of a shut-off VM that has not changed"
             ),
             "--state DIR": (
-                "directory for the replication state, and for the blocks that the VM overwrites during a "
-                f"sync (default: {ROOT_STATE_DIR} for root, otherwise ~/.local/state/dwcp-protect)"
+                f"directory for the replication state (default: {ROOT_STATE_DIR} for root, otherwise "
+                "~/.local/state/dwcp-protect). Except under libvirt, it also holds the scratch data of a sync"
             ),
             "--without-tpm": (
                 "do not replicate the TPM state. With that state, anyone who can read a recovery point can "

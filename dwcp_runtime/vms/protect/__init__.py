@@ -6,5 +6,6 @@ one VM. `host_protector.py` schedules the syncs of all VMs of a host.
 - Hypervisors: `libvirt.py`, `qemu.py`, `proxmox.py` and `kubevirt.py`.
 - Protocol clients: `nbd.py`, `qmp.py`, `virsh.py` and `guest_agent.py`.
 - Changed block tracking: `disk_source.py`, `disk_identity.py`, `checkpoints.py` and `tracking_check.py`.
+- The free space that a sync leaves to the VMs: `scratch_space.py`.
 - VMs that are shut off: `final_point.py`, `stopped_domain.py` and `offline_image.py`.
 """

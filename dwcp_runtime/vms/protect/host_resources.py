@@ -1,11 +1,10 @@
-"""Host resources for a sync: a runtime directory, per-VM locks, scratch space, and cleanup after a kill."""
+"""Host resources for a sync: a runtime directory, per-VM locks, and cleanup after a kill."""
 
 from __future__ import annotations
 
 import ctypes
 import fcntl
 import os
-import shutil
 import subprocess
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -16,12 +15,6 @@ from dwcp_runtime.vms.errors import VmBusyError
 
 BUSY_MESSAGE: Final = "another dwcp protect is syncing this VM"
 """`dwcp move` recognizes this message, and waits for that sync to finish."""
-
-RESERVE_BYTES: Final = 1 << 30
-"""More than a VM can overwrite between two checks of the scratch space."""
-
-_KEEP_SIZE: Final = 1
-"""FALLOC_FL_KEEP_SIZE of fallocate(2)."""
 
 _LIBC: Final = ctypes.CDLL(None, use_errno=True)
 
@@ -69,31 +62,6 @@ def exclusive_lock(name: str, busy_message: str = BUSY_MESSAGE) -> Iterator[None
         except BlockingIOError as error:
             raise VmBusyError(busy_message) from error
         yield
-
-
-def has_space(directory: Path) -> bool:
-    return shutil.disk_usage(directory).free >= RESERVE_BYTES
-
-
-def no_space_message(directory: Path) -> str:
-    return (
-        f"{directory} has less than 1 GiB of free space for the blocks that the VM overwrites during a sync"
-    )
-
-
-def reserve_space(files: Iterable[tuple[Path, int]]) -> bool:
-    """Preallocate space past the end of each file, up to its maximum size in bytes.
-
-    Return whether there is enough space. If the file system cannot preallocate, its free space decides.
-    """
-    for path, max_size in files:
-        with path.open("rb+") as file:
-            size = os.fstat(file.fileno()).st_size
-            length = min(RESERVE_BYTES, max(0, max_size - size))
-            arguments = (file.fileno(), _KEEP_SIZE, ctypes.c_int64(size), ctypes.c_int64(length))
-            if length and _LIBC.fallocate64(*arguments) != 0 and not has_space(path.parent):
-                return False
-    return True
 
 
 def print_command(lines: Iterable[str]) -> Sequence[str]:

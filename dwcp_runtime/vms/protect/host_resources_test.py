@@ -2,8 +2,7 @@ import fcntl
 import subprocess
 import sys
 
-from dwcp_runtime.vms.protect import host_resources
-from dwcp_runtime.vms.protect.host_resources import reserve_space, run_if_killed
+from dwcp_runtime.vms.protect.host_resources import run_if_killed
 from tests.harness.wait import wait_until
 
 KILLED_SCRIPT = """
@@ -33,19 +32,3 @@ def test_run_if_killed_skips_command_when_block_ends_normally(tmp_path):
     pgrep = ["pgrep", "-f", "dwcp-last-will echo"]
     wait_until("the shell exits", lambda: not subprocess.run(pgrep, capture_output=True).stdout, seconds=10)
     assert (tmp_path / "said").read_bytes() == b""
-
-
-def test_reserve_space_preallocates_without_changing_file_size(tmp_path):
-    scratch = tmp_path / "scratch"
-    scratch.write_bytes(b"x" * 10_000)
-    assert reserve_space([(scratch, 5 << 20)])
-    status = scratch.stat()
-    assert status.st_size == 10_000
-    assert status.st_blocks * 512 >= 5 << 20
-
-
-def test_reserve_space_fails_when_file_system_is_too_small(tmp_path, monkeypatch):
-    scratch = tmp_path / "scratch"
-    scratch.touch()
-    monkeypatch.setattr(host_resources, "RESERVE_BYTES", 1 << 60)
-    assert not reserve_space([(scratch, 1 << 60)])

@@ -26,19 +26,15 @@ from dwcp_runtime.vms.errors import (
     ShutOffError,
     VmUnavailableError,
 )
-from dwcp_runtime.vms.protect import checkpoints, firmware_reader, stale_bitmaps
+from dwcp_runtime.vms.protect import checkpoints, firmware_reader, scratch_space, stale_bitmaps
 from dwcp_runtime.vms.protect import domain as domains
 from dwcp_runtime.vms.protect.disk_identity import bitmap_name, fingerprint, inspect_process
 from dwcp_runtime.vms.protect.domain import BITMAP, Domain, DomainDisk
-from dwcp_runtime.vms.protect.host_resources import (
-    exclusive_lock,
-    no_space_message,
-    reserve_space,
-    run_if_killed,
-)
+from dwcp_runtime.vms.protect.host_resources import exclusive_lock, run_if_killed
 from dwcp_runtime.vms.protect.nbd import ALLOCATION, Connection, connect
 from dwcp_runtime.vms.protect.point_in_time import DiskView, FirmwareState, PointInTimeView
 from dwcp_runtime.vms.protect.qemu_graph import PREFIX
+from dwcp_runtime.vms.protect.scratch_space import ScratchFile
 from dwcp_runtime.vms.protect.virsh import PROGRAM, VirshError, checked, frozen, virsh, virsh_batch
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM
 
@@ -46,8 +42,6 @@ BACKUP_BEGIN_TIMEOUT_SECONDS: Final = 10.0
 """Short, because the guest may be frozen while the backup begins."""
 
 BACKUP_ABORT_TIMEOUT_SECONDS: Final = 30.0
-
-SPACE_CHECK_INTERVAL_SECONDS: Final = 0.5
 
 MIN_QEMU_VERSION_WITH_IOTHREADS: Final = (9, 0)
 """From 7.2.14 up to this version, QEMU aborts, and takes the VM with it, when an NBD client of a disk with an
@@ -116,10 +110,16 @@ class LibvirtVm:
                 *_scratch_paths(inspection.domain, directory).values(),
             ):
                 stale_file.unlink(missing_ok=True)
+            await asyncio.to_thread(scratch_space.require_space, directory)
             connections: list[Connection] = []
             with run_if_killed([*ABORT_OWN_BACKUP_COMMAND, self.name, str(_socket_path(directory))]):
                 try:
-                    yield await self._open_view(inspection, directory, connections)
+                    view = await self._open_view(inspection, directory, connections)
+                    files = _scratch_files(inspection.domain, directory, view)
+                    await asyncio.to_thread(scratch_space.require_space, directory, files)
+                    end_backup = partial(self._end_backup, inspection, connections)
+                    async with scratch_space.guard(directory, files, end_backup) as reason:
+                        yield replace(view, wait_for_abort=lambda: asyncio.shield(reason))
                 except DwcpError as error:
                     # If the VM has stopped, report that as the cause instead.
                     await self._inspect(checkpoint_id, None)
@@ -199,18 +199,20 @@ class LibvirtVm:
                 await virsh("domjobabort", self.name)
             await asyncio.sleep(0.05)
 
+    async def _end_backup(self, inspection: _Inspection, connections: Sequence[Connection]) -> None:
+        """Abort this run's backup, and delete the checkpoints that are older than its base."""
+        # A live connection proves that the backup is ours, so its owner need not be checked.
+        if connections[0].is_connected():
+            with suppress(VirshError):
+                abort = [("domjobabort", self.name)]
+                await checkpoints.delete(self.name, inspection.outdated, inspection.bitmap_disks, first=abort)
+
     async def _close_view(
         self, inspection: _Inspection, directory: Path, connections: Sequence[Connection]
     ) -> None:
-        """Abort this run's backup, and delete the checkpoints that are older than its base."""
         try:
-            # A live connection proves that the backup is ours, so its owner need not be checked.
             if connections and connections[0].is_connected():
-                with suppress(VirshError):
-                    abort = [("domjobabort", self.name)]
-                    await checkpoints.delete(
-                        self.name, inspection.outdated, inspection.bitmap_disks, first=abort
-                    )
+                await self._end_backup(inspection, connections)
                 waits = [
                     asyncio.to_thread(connection.wait_closed, BACKUP_ABORT_TIMEOUT_SECONDS)
                     for connection in connections
@@ -270,9 +272,6 @@ class LibvirtVm:
                     encrypted=disk.encrypted,
                 )
             )
-        files = [(scratch[each.name], _max_scratch_size(each.connections[0].size)) for each in disk_views]
-        if not await asyncio.to_thread(reserve_space, files):
-            raise RetryableError(no_space_message(directory))
         return PointInTimeView(
             timestamp=timestamp,
             uuid=inspection.domain.uuid,
@@ -280,7 +279,8 @@ class LibvirtVm:
             hypervisor="libvirt",
             definition=inspection.definition,
             not_frozen_reason=not_frozen_reason,
-            wait_for_abort=lambda: _watch_scratch_space(directory, files),
+            # This never returns. `view` replaces it once the scratch space is guarded.
+            wait_for_abort=asyncio.Future,
             firmware_state=firmware,
             display_password=inspection.domain.display_password,
             autostart=inspection.autostart,
@@ -385,15 +385,12 @@ def _max_scratch_size(disk_size: int) -> int:
     return disk_size + disk_size // 100 + (1 << 20)
 
 
-async def _watch_scratch_space(directory: Path, files: Sequence[tuple[Path, int]]) -> str:
-    """Keep reserving scratch space. When that fails, return the reason to abort the view."""
-    try:
-        while await asyncio.to_thread(reserve_space, files):
-            await asyncio.sleep(SPACE_CHECK_INTERVAL_SECONDS)
-    except FileNotFoundError:
-        # libvirt deletes the scratch files when a backup ends.
-        return "another program stopped the libvirt backup job that this sync was reading from"
-    return no_space_message(directory)
+def _scratch_files(domain: Domain, directory: Path, view: PointInTimeView) -> list[ScratchFile]:
+    paths = _scratch_paths(domain, directory)
+    return [
+        ScratchFile(path=paths[disk.name], max_size=_max_scratch_size(disk.connections[0].size))
+        for disk in view.disks
+    ]
 
 
 async def _check_iothread_support(domain: Domain) -> None:

@@ -24,18 +24,12 @@ from typing import Final
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.vms import qemu_options
 from dwcp_runtime.vms.errors import NoDisksError, PermanentError, RetryableError, VmUnavailableError
-from dwcp_runtime.vms.protect import firmware_reader, guest_agent, qemu_disks
+from dwcp_runtime.vms.protect import firmware_reader, guest_agent, qemu_disks, scratch_space
 from dwcp_runtime.vms.protect.disk_identity import bitmap_name, file_stamps, fingerprint, inspect_process
 from dwcp_runtime.vms.protect.domain import NVRAM_LABEL, TPM_LABEL
 from dwcp_runtime.vms.protect.final_point import FinalPoint
 from dwcp_runtime.vms.protect.firmware_reader import UnreadableError
-from dwcp_runtime.vms.protect.host_resources import (
-    exclusive_lock,
-    has_space,
-    no_space_message,
-    run_if_killed,
-    runtime_dir,
-)
+from dwcp_runtime.vms.protect.host_resources import exclusive_lock, run_if_killed, runtime_dir
 from dwcp_runtime.vms.protect.nbd import ALLOCATION, Connection, NbdError, connect
 from dwcp_runtime.vms.protect.point_in_time import DiskView, FirmwareState, PointInTimeView
 from dwcp_runtime.vms.protect.qemu_disks import CHANGES_BITMAP, GRANULARITY, QemuDisk
@@ -113,6 +107,7 @@ class QemuVm:
             images = await asyncio.to_thread(_fingerprints, disks, monitor.pid)
             base_bitmaps = self._bitmap_names(since, images) if since else {}
             await self._remove_old_bitmaps(monitor, disks, keep=base_bitmaps)
+            await asyncio.to_thread(scratch_space.require_space, self.scratch)
             # Clean up after a kill, or the scratch files would keep growing until the next run.
             lock_fds = () if self.lock is None else (self.lock,)
             once = await self._final_point(monitor, disks)
@@ -121,7 +116,11 @@ class QemuVm:
                     view = await self._open_view(
                         monitor, server, disks, self._bitmap_names(checkpoint_id, images), base_bitmaps
                     )
-                    yield replace(view, stopped=True, not_frozen_reason=None) if once else view
+                    if once:
+                        view = replace(view, stopped=True, not_frozen_reason=None)
+                    end_snapshot = partial(_end_snapshot, monitor, server)
+                    async with scratch_space.guard(self.scratch, (), end_snapshot) as reason:
+                        yield replace(view, wait_for_abort=partial(_wait_for_abort, monitor, reason))
                 except DwcpError as error:
                     # If the VM has stopped, report that as the cause instead.
                     await _check_not_migrating(monitor)
@@ -206,19 +205,22 @@ class QemuVm:
             hypervisor="qemu",
             definition=json.dumps(qemu_options.strip_passwords(arguments)),
             not_frozen_reason=not_frozen_reason,
-            wait_for_abort=lambda: self._wait_for_abort(monitor),
+            # This never returns. `view` replaces it once the scratch space is guarded.
+            wait_for_abort=asyncio.Future,
             firmware_state=firmware,
             display_password=qemu_options.has_display_password(arguments),
         )
 
-    async def _wait_for_abort(self, monitor: Monitor) -> str:
-        while has_space(self.scratch):
-            await asyncio.sleep(POLL_INTERVAL_SECONDS)
-            try:
-                await _check_not_migrating(monitor)
-            except RetryableError as error:
-                return str(error)
-        return no_space_message(self.scratch)
+
+async def _wait_for_abort(monitor: Monitor, no_space: asyncio.Future[str]) -> str:
+    while True:
+        await asyncio.wait({no_space}, timeout=POLL_INTERVAL_SECONDS)
+        if no_space.done():
+            return no_space.result()
+        try:
+            await _check_not_migrating(monitor)
+        except RetryableError as error:
+            return str(error)
 
 
 class _NbdServer:
@@ -275,6 +277,8 @@ class _NbdServer:
         if self._is_ours():
             await self._monitor.execute("nbd-server-stop")
         self._path.unlink(missing_ok=True)
+
+    def disconnect(self) -> None:
         while self._connections:
             self._connections.pop().close()
 
@@ -418,6 +422,14 @@ async def _check_not_migrating(monitor: Monitor) -> None:
 
 async def _clean_up(monitor: Monitor, server: _NbdServer) -> None:
     """Remove our exports and block nodes, including those of a killed run. The dirty bitmaps stay."""
+    try:
+        await _end_snapshot(monitor, server)
+    finally:
+        server.disconnect()
+
+
+async def _end_snapshot(monitor: Monitor, server: _NbdServer) -> None:
+    """Like `_clean_up`, but leave the connections open, because threads may still be using them."""
     with suppress(NotRunningError):
         await server.stop()
         await qemu_disks.remove_nodes(monitor)
