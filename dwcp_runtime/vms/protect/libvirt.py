@@ -210,6 +210,7 @@ class LibvirtVm:
     async def _close_view(
         self, inspection: _Inspection, directory: Path, connections: Sequence[Connection]
     ) -> None:
+        """End the backup, wait until libvirt has stopped it, and close the connections."""
         try:
             if connections and connections[0].is_connected():
                 await self._end_backup(inspection, connections)

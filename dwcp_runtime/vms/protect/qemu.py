@@ -107,11 +107,12 @@ class QemuVm:
             images = await asyncio.to_thread(_fingerprints, disks, monitor.pid)
             base_bitmaps = self._bitmap_names(since, images) if since else {}
             await self._remove_old_bitmaps(monitor, disks, keep=base_bitmaps)
-            await asyncio.to_thread(scratch_space.require_space, self.scratch)
             # Clean up after a kill, or the scratch files would keep growing until the next run.
             lock_fds = () if self.lock is None else (self.lock,)
             once = await self._final_point(monitor, disks)
             with once or nullcontext(), run_if_killed([*_CLEANUP_COMMAND, str(self.path)], pass_fds=lock_fds):
+                # A VM whose final recovery point is current does not get here, and needs no space.
+                await asyncio.to_thread(scratch_space.require_space, self.scratch)
                 try:
                     view = await self._open_view(
                         monitor, server, disks, self._bitmap_names(checkpoint_id, images), base_bitmaps
