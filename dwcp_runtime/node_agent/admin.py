@@ -46,6 +46,9 @@ for all event streams, plus three times as many connections for probes, Promethe
 BODY_TIMEOUT_SECONDS: Final = 10.0
 """Time limit for receiving a request body."""
 
+UNREADY_AFTER_SECONDS: Final = 30.0
+"""How long the data volume may hang before the agent is unready. A shorter pause needs no attention."""
+
 _Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 _log = logs.logger("admin")
 
@@ -67,7 +70,7 @@ class AdminServer:
 
     Callable arguments are called for each request, so a configuration reload takes effect at once. `names`
     are the host names to accept in addition to IP addresses and private names. The caller may add to them
-    later.
+    later. `volume_silence` returns the seconds for which the data volume has not responded.
     """
 
     def __init__(
@@ -81,6 +84,7 @@ class AdminServer:
         links: Callable[[], list[dict[str, Any]]],
         names: Collection[str] = (),
         recovery: Callable[[], Recovery] = Recovery,
+        volume_silence: Callable[[], float] = lambda: 0.0,
     ) -> None:
         self.phase = Phase.STARTING
         self.port = 0
@@ -89,6 +93,7 @@ class AdminServer:
         self._access = access
         self._links = links
         self._names = names
+        self._volume_silence = volume_silence
         self._http_port: HttpPort | None = None
         self.application = self._build_application(root, peers, recovery)
 
@@ -168,10 +173,13 @@ class AdminServer:
         return web.json_response({"status": "ok"})
 
     async def _ready(self, _request: web.Request) -> web.Response:
-        """Readiness probe: returns 200, or 503 with the reason while the agent is starting or draining."""
-        if self.phase is Phase.SERVING:
+        """Readiness probe: returns 200, or 503 if the agent is starting or draining, or its volume hangs."""
+        reason = _NOT_READY_REASONS.get(self.phase)
+        if reason is None and (silence := self._volume_silence()) >= UNREADY_AFTER_SECONDS:
+            reason = f"the data volume has not responded for {silence:.0f} s; check its disk or file server"
+        if reason is None:
             return web.json_response({"ready": True})
-        body = {"ready": False, "phase": self.phase.value, "reason": _NOT_READY_REASONS[self.phase]}
+        body = {"ready": False, "phase": self.phase.value, "reason": reason}
         return web.json_response(body, status=HTTPStatus.SERVICE_UNAVAILABLE)
 
     async def _metrics(self, _request: web.Request) -> web.Response:

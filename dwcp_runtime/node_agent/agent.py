@@ -52,6 +52,8 @@ MTU_PROBE_INTERVAL_SECONDS: Final = 60.0
 
 PEER_PROBE_INTERVAL_SECONDS: Final = 15.0
 
+VOLUME_PROBE_INTERVAL_SECONDS: Final = 5.0
+
 INTERRUPT_TIMEOUT_SECONDS: Final = 2.0
 """Time that interrupted transfers get to stop after the grace period."""
 
@@ -146,6 +148,7 @@ class Agent:
             ),
             names=host_names,
             recovery=self._recovery,
+            volume_silence=lambda: self.engine.incoming.volume_monitor.silent_seconds,
         )
         self._drain_started = 0.0
         self._shutdown: asyncio.Future[ShutdownOutcome] = asyncio.get_running_loop().create_future()
@@ -184,6 +187,7 @@ class Agent:
                 (RELOAD_INTERVAL_SECONDS, self.reload),
                 (MTU_PROBE_INTERVAL_SECONDS, self.probe_paths),
                 (PEER_PROBE_INTERVAL_SECONDS, self.probe_peers),
+                (VOLUME_PROBE_INTERVAL_SECONDS, self.probe_volume),
                 (RESUME_INTERVAL_SECONDS, self.resume_saved_requests),
                 (REFRESH_INTERVAL_SECONDS, self.point_watcher.refresh),
             ):
@@ -300,6 +304,10 @@ class Agent:
             )
         )
         self.reachability = dict(zip(peers.by_region, results, strict=True))
+
+    async def probe_volume(self) -> None:
+        """Check that the data volume responds, even if nothing is being received."""
+        self.engine.incoming.volume_monitor.start_probe()
 
     async def resume_saved_requests(self) -> None:
         """Resume the transfers that an earlier agent left unfinished in this data directory."""

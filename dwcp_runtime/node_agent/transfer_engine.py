@@ -6,6 +6,7 @@ There is one sender per outgoing request, and one receiver for all incoming tran
 from __future__ import annotations
 
 import asyncio
+import logging
 import os
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -58,7 +59,12 @@ class TransferEngine:
         self._config = config
         self._contexts = contexts
         self._root = root.resolve()
-        self.incoming = Receiver(root, streams=config.amst.max_streams, on_ended=self._on_incoming_finished)
+        self.incoming = Receiver(
+            root,
+            streams=config.amst.max_streams,
+            on_ended=self._on_incoming_finished,
+            on_stall=self._log_stall,
+        )
         self._failures = ThreadPoolExecutor(1, thread_name_prefix="failed-attempts")
         """One thread, so that failures are recorded in the order in which they happened."""
         retention.set_policy(self._root, config.history or History())
@@ -70,6 +76,14 @@ class TransferEngine:
         if final_progress.error is not None:
             self._failures.submit(failed_attempt.record, self._root, final_progress)
         log_finished(final_progress.transfer, final_progress)
+
+    def _log_stall(self, is_stalled: bool) -> None:
+        log, data = logs.logger("transfers"), str(self._root)
+        if is_stalled:
+            consequence = "nothing can be received; check the volume's disk or its file server"
+            logs.event(log, "volume-stalled", level=logging.ERROR, data=data, consequence=consequence)
+        else:
+            logs.event(log, "volume-recovered", data=data)
 
     def send(self, request: TransferRequest) -> OutgoingTransfer:
         """Return a transfer that is ready to run with the current settings.

@@ -53,6 +53,16 @@ def remount(directory, mode):
     subprocess.run(["mount", "-o", f"remount,{mode}", directory], check=True)
 
 
+@contextmanager
+def frozen(directory):
+    """Block every write to the file system of `directory`, as a lost NFS server does."""
+    subprocess.run(["fsfreeze", "--freeze", directory], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["fsfreeze", "--unfreeze", directory], check=True)
+
+
 @pytest.fixture
 def volume(tmp_path):
     """Mount an ext4 file system that has space for three recovery points of 8 MiB, but not for four."""

@@ -1,35 +1,22 @@
 """A real replica store reports what its scrub finds and why a sync failed."""
 
 import asyncio
-from contextlib import asynccontextmanager
 
 import pytest
 
 from charts_py.contract.processes import metrics as contract
-from dwcp_runtime.node_agent.agent import Agent, AgentOptions
-from dwcp_runtime.node_agent.config import load_config
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.vms.integrity import scrub
 from tests.dwcp.small_volume import MIB, volume
 from tests.fakes.bit_rot import flip_bit
 from tests.fakes.point_store import PointStore
-from tests.fakes.transfer_agent import LOOPBACK, admin_request, metric, running_agent
+from tests.fakes.transfer_agent import admin_request, metric, running_store
 from tests.fakes.transfer_ends import TransferEnds
 from tests.fakes.vm import FakeVm, make_protector
 
 __all__ = ["volume"]
 
 pytestmark = pytest.mark.slow
-
-
-@asynccontextmanager
-async def running(tmp_path, data, settings=""):
-    config = tmp_path / "dwcp.yaml"
-    config.write_text(f"environment: lab\nregion: lab-1\n{settings}")
-    options = AgentOptions(config=config, listen=LOOPBACK, admin=LOOPBACK, tls=None, data=data, grace=1.0)
-    agent = Agent(options, load_config(config))
-    async with running_agent(agent):
-        yield agent
 
 
 async def wait_for_vm_field(agent, field):
@@ -43,7 +30,7 @@ async def test_agent_scrubs_with_its_settings_and_exports_the_result(tmp_path, m
     store = PointStore(tmp_path / "data")
     store.seal(0)
     flip_bit(store.seal(1) / "vda.raw")
-    async with running(tmp_path, store.directory, "scrub: {mibPerSecond: 5, intervalDays: 2}") as agent:
+    async with running_store(tmp_path, store.directory, "scrub: {mibPerSecond: 5, intervalDays: 2}") as agent:
         assert (await wait_for_vm_field(agent, "verified"))["damaged_points"] == 1
         assert agent.scrubber.policy.bytes_per_second == 5 * MIB
         await agent.point_watcher.refresh()
@@ -57,7 +44,7 @@ async def test_agent_scrubs_with_its_settings_and_exports_the_result(tmp_path, m
 
 async def test_sync_refused_as_full_is_shown_before_it_is_overdue_and_after_a_restart(tmp_path, volume):
     vm = FakeVm(vda=10 * MIB, vdb=10 * MIB)
-    async with running(tmp_path, volume) as agent:
+    async with running_store(tmp_path, volume) as agent:
         ends = TransferEnds(directory=volume, receiver=agent.engine.incoming, port=agent.dwcp_port.port)
         await make_protector(vm, ends, tmp_path).sync()
         for disk in vm.disks:
@@ -66,5 +53,5 @@ async def test_sync_refused_as_full_is_shown_before_it_is_overdue_and_after_a_re
             await make_protector(vm, ends, tmp_path).sync()
         await agent.engine.incoming.wait_idle()
         assert "no space" in (await wait_for_vm_field(agent, "why"))["why"]
-    async with running(tmp_path, volume) as agent:
+    async with running_store(tmp_path, volume) as agent:
         assert "the last sync failed" in (await wait_for_vm_field(agent, "why"))["why"]

@@ -150,6 +150,7 @@ EXAMPLES = [
         frames.Report(disk_sink=1, decode=2, idle=3, stored=4),
         "4200000000000014 bba83b1a8ef2856b 0000000100000002000000030000000000000004",
     ),
+    (frames.Stalled(seconds=5), "4400000000000004 f17bc166827d93ac 00000005"),
     (
         frames.Finish(root=ROOT),
         "5000000000000020 012f3c26a270eb8e 000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f",

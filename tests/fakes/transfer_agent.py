@@ -7,15 +7,14 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import aiohttp
 import trustme
 
+from dwcp_runtime.node_agent.agent import Agent, AgentOptions, ShutdownOutcome
+from dwcp_runtime.node_agent.config import load_config
 from dwcp_runtime.process.options import Address
-
-if TYPE_CHECKING:
-    from dwcp_runtime.node_agent.agent import Agent, ShutdownOutcome
 
 LOOPBACK = Address(host="127.0.0.1", port=0)
 
@@ -31,6 +30,17 @@ async def running_agent(agent: Agent) -> AsyncIterator[asyncio.Task[ShutdownOutc
     finally:
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
+
+
+@asynccontextmanager
+async def running_store(tmp_path: Path, data: Path, settings: str = "") -> AsyncIterator[Agent]:
+    """Run a replica store without TLS on `data`. `settings` are additional lines of its configuration."""
+    config = tmp_path / "dwcp.yaml"
+    config.write_text(f"environment: lab\nregion: lab-1\n{settings}")
+    options = AgentOptions(config=config, listen=LOOPBACK, admin=LOOPBACK, tls=None, data=data, grace=1.0)
+    agent = Agent(options, load_config(config))
+    async with running_agent(agent):
+        yield agent
 
 
 async def admin_request(port: int, method: str, path: str, **options: Any) -> tuple[int, Any]:

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 
 from charts_py.contract.settings.dwcp import AgentConfig
 from dwcp_runtime.node_agent.transfer_request import TransferRequest
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.progress import Progress, State
+from dwcp_runtime.transport.receive.volume_monitor import VolumeMonitor
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.vms.receive.arrival import RecoveryPointHandler
 from dwcp_runtime.vms.recovery_points.identity import Owner
@@ -71,6 +74,9 @@ class FakeIncoming:
     refused: list[DwcpError] = field(default_factory=list)
     served: list[str] = field(default_factory=list)
     owners: list[Owner | None] = field(default_factory=list)
+    volume_monitor: VolumeMonitor = field(
+        default_factory=lambda: VolumeMonitor(Path(os.devnull), lambda _: None)
+    )
 
     def __post_init__(self) -> None:
         self.idle.set()

@@ -55,6 +55,7 @@ class FakeVm:
         self.bitmaps = {}
         self.blocks_read = set()
         self.view_count = 0
+        self.open_views = 0
         self.failing_block = None
         self.off = False
         self.firmware_state = FirmwareState()
@@ -100,7 +101,11 @@ class FakeVm:
             stopped=self.final is not None,
         )
         with self.final.once(self.uuid, str(hash(repr(self.disks)))) if self.final else nullcontext():
-            yield view
+            self.open_views += 1
+            try:
+                yield view
+            finally:
+                self.open_views -= 1
 
 
 QUIET = SyncCallbacks(

@@ -264,8 +264,16 @@ async def _receive(
         repeats = f" ({times} times)" if times > 1 else ""
         console.err(escape_line(f"dwcp: {peer}: {error.display_message}{repeats}"))
 
+    def report_stall(is_stalled: bool) -> None:
+        state = "does not respond; check its disk or its file server" if is_stalled else "responds again"
+        console.err(escape_line(f"dwcp: the volume of {directory} {state}"))
+
     receiver = Receiver(
-        directory, on_ended=report_finished, write_devices=arguments.write_devices, super_user=arguments.super
+        directory,
+        on_ended=report_finished,
+        on_stall=report_stall,
+        write_devices=arguments.write_devices,
+        super_user=arguments.super,
     )
     get_server = GetServer(directory, on_ended=report_finished)
     if arguments.readable:

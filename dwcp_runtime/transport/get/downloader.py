@@ -25,6 +25,7 @@ from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_negotiate
+from dwcp_runtime.transport.connection.patience import Patience
 from dwcp_runtime.transport.get.request import GetRequest
 from dwcp_runtime.transport.lifetime import Lifetime
 from dwcp_runtime.transport.packed_list import PackedList
@@ -145,8 +146,12 @@ class BaseDownloader(ABC):
     async def _handle_calls(self, connection: FrameConnection, receiver: Receiver) -> None:
         """Open the connections that the sender requests, until it closes the request connection."""
         tasks: set[asyncio.Task[None]] = set()
+        # A volume that accepts no writes may still serve this download.
+        patience = Patience(
+            self._request.retry_timeout, self._request.peer, lambda: [run.wire for run in receiver.progress()]
+        )
         try:
-            while (frame := await connection.next_frame()) is not None:
+            while (frame := await patience.next_frame(connection)) is not None:
                 match frame:
                     case Call(token=token) if len(tasks) < self._request.streams[1] + SPARE_CONNECTIONS:
                         task = asyncio.create_task(self._serve_call(token, receiver))

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_negotiate
+from dwcp_runtime.transport.connection.patience import Patience
 from dwcp_runtime.transport.removal import Tree
 from dwcp_runtime.transport.send.retry import Retry
 from dwcp_runtime.transport.wire.capabilities import Capability, Offer
@@ -41,8 +42,8 @@ class QueryResult:
 class QueryClient:
     """Sends queries to a receiver.
 
-    `peer` is the receiver's name in messages. Failed connection attempts are retried for `retry_timeout`
-    seconds.
+    `peer` is the receiver's name in messages. A receiver that is unreachable, or whose volume hangs, is given
+    up after `retry_timeout` seconds.
     """
 
     dial: Dial
@@ -78,7 +79,7 @@ class QueryClient:
         connection = await self._connect()
         try:
             await connection.send(Ask(body=json.dumps(query)))
-            await _receive(connection, self.peer, result)
+            await _receive(connection, self.peer, Patience(self.retry_timeout, self.peer), result)
         finally:
             connection.channel.close()
 
@@ -100,8 +101,8 @@ class QueryClient:
         return FrameConnection(channel, agreement, ConnectionRole.REQUEST_FROM_SENDER)
 
 
-async def _receive(connection: FrameConnection, peer: str, result: QueryResult) -> None:
-    while (frame := await connection.next_frame()) is not None:
+async def _receive(connection: FrameConnection, peer: str, patience: Patience, result: QueryResult) -> None:
+    while (frame := await patience.next_frame(connection)) is not None:
         if not isinstance(frame, Reply):
             continue
         try:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
+import threading
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 from dwcp_runtime.transport.target_name import no_space_advice
@@ -69,17 +71,26 @@ class DiskSpace:
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         self._reservations: dict[bytes, Callable[[], int]] = {}
+        self._reserving = threading.Lock()
 
     def reserve(self, transfer: bytes, name: str, remaining: Callable[[], int]) -> None:
         """Reserve space for a transfer until `release`. `remaining` returns the bytes that it still needs.
 
+        This call blocks for as long as the volume does.
+
         Raises:
             DwcpError: `no-space` if they do not fit in addition to the other reservations.
         """
-        needed = remaining()
-        reserved = sum(
-            other_remaining() for key, other_remaining in self._reservations.items() if key != transfer
-        )
+        with self._reserving:
+            self._require(transfer, name, remaining())
+            self._reservations[transfer] = remaining
+
+    def _require(self, transfer: bytes, name: str, needed: int) -> None:
+        reserved = 0
+        for key, other_remaining in self._reservations.copy().items():
+            # That transfer may end and close its file at any time.
+            with suppress(OSError):
+                reserved += other_remaining() if key != transfer else 0
         status = os.statvfs(self._directory)
         free = status.f_bavail * status.f_frsize
         if needed > free - reserved:
@@ -90,7 +101,6 @@ class DiskSpace:
                 f"free{others}. {no_space_advice(name)}. Partial transfers are stored in "
                 f"{self._directory}",
             )
-        self._reservations[transfer] = remaining
 
     def release(self, transfer: bytes) -> None:
         self._reservations.pop(transfer, None)

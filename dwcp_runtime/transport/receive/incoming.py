@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import secrets
 import time
+from collections.abc import Callable
 from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass
@@ -70,7 +71,10 @@ async def refuse_late_stream(connection: FrameConnection) -> None:
 
 
 class IncomingTransfer:
-    """A transfer that is being received. `token` is the secret with which data connections attach to it."""
+    """A transfer that is being received. `token` is the secret with which data connections attach to it.
+
+    `on_progress` is called from any thread when a block has been read, copied or synced.
+    """
 
     def __init__(
         self,
@@ -81,6 +85,7 @@ class IncomingTransfer:
         peer: str,
         streams: int,
         quota: BufferQuota,
+        on_progress: Callable[[], None],
         changes: BaselineChanges | None = None,
         point_handler: PointHandler | None = None,
     ) -> None:
@@ -95,6 +100,7 @@ class IncomingTransfer:
         self._changes = changes
         self._point_handler = point_handler
         self._peer = peer
+        self._on_progress = on_progress
         self._version: Version | None = None
         self._pages: KnownPages | None = None
         self._offered_baseline = request.baseline if changes is None else None
@@ -188,14 +194,18 @@ class IncomingTransfer:
             self._request,
             changes=self._changes,
             point_handler=self._point_handler,
-            # Abort the verification if the transfer stops.
-            on_progress=lambda done: self._work.raise_if_stopped(),
+            on_progress=self._on_block_read,
             write_devices=self._shared.write_devices,
             super_user=self._shared.super_user,
         )
         if staging.target.is_image or isinstance(self._request, frames.Unpack):
             self._shared.images.catch_up(staging.target.path, self._request.size, self._offered_baseline)
         return staging
+
+    def _on_block_read(self, _done: int) -> None:
+        # Abort the verification if the transfer stops.
+        self._work.raise_if_stopped()
+        self._on_progress()
 
     async def _send_opened(self, staging: Staging) -> BlockIntake:
         """Prepare to store blocks, then send OPENED and the HAVE frames."""
@@ -253,10 +263,7 @@ class IncomingTransfer:
                     )
                 case FrameArrived(frame=frames.Allocation(stored=stored)):
                     self._fit_at_start = False
-                    remaining = partial(staging.remaining_space_needed, min(stored, self._request.size))
-                    self._shared.space.reserve(self._request.transfer, self._request.name, remaining)
-                    if staging.target.quota is not None and staging.is_resumable:
-                        await self._work.run(staging.target.quota.require, remaining())
+                    await self._work.run(self._reserve_space, staging, stored)
                     self._fit_at_start = True
                 case FrameArrived(frame=frames.Trace(context=context)):
                     self.trace_context = context
@@ -275,6 +282,12 @@ class IncomingTransfer:
                     raise DwcpError(ErrorCode.CANCELLED, "the sender cancelled the transfer")
                 case _:
                     pass
+
+    def _reserve_space(self, staging: Staging, stored: int) -> None:
+        remaining = partial(staging.remaining_space_needed, min(stored, self._request.size))
+        self._shared.space.reserve(self._request.transfer, self._request.name, remaining)
+        if staging.target.quota is not None and staging.is_resumable:
+            staging.target.quota.require(remaining())
 
     async def _apply_origin(self, staging: Staging, origin_json: str) -> None:
         try:
@@ -342,6 +355,7 @@ class IncomingTransfer:
             started = self._loop.time()
             runs = await self._work.run(staging.sync)
             self._sync_seconds += self._loop.time() - started
+            self._on_progress()
             for first in range(0, len(runs), MAX_ENTRIES):
                 await self._connection.send(frames.Durable(runs=runs[first : first + MAX_ENTRIES]))
 

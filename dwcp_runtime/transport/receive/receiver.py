@@ -10,8 +10,9 @@ from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar
 
 from dwcp_runtime.encoding.inventory import DEFAULT_MAX_PAGES, Inventory
 from dwcp_runtime.process import processors
@@ -34,15 +35,19 @@ from dwcp_runtime.transport.receive.incoming import IncomingTransfer, SharedReso
 from dwcp_runtime.transport.receive.point_handler import PointHandler, handler_for
 from dwcp_runtime.transport.receive.resume import remove_stale
 from dwcp_runtime.transport.receive.staging import INCOMING, BaselineChanges
+from dwcp_runtime.transport.receive.stall_reporter import StallReporter
 from dwcp_runtime.transport.receive.streams import WORKING_BUFFERS
 from dwcp_runtime.transport.receive.volume_identity import VolumeIdentity
+from dwcp_runtime.transport.receive.volume_monitor import VolumeMonitor
 from dwcp_runtime.transport.target_name import RECOVERY_POINTS_DIR, components
 from dwcp_runtime.transport.wire.capabilities import Capability, Offer
 from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.transport.wire.frame_decoder import FrameArrived
+from dwcp_runtime.transport.wire.frame_decoder import Event, FrameArrived
 from dwcp_runtime.transport.wire.frames import Ask, Attach, Call, Drain, Frame, Get, Open, Unpack
 from dwcp_runtime.transport.wire.limits import DEFAULT_BLOCK
+
+T = TypeVar("T")
 
 MAX_TRANSFERS: Final = 64
 """The limit on concurrent transfers. Further senders get a retryable `busy` error."""
@@ -79,7 +84,7 @@ async def _refuse_get(connection: FrameConnection, request: Get | Call, peer: st
 def _is_recovery_point_frame(frame: Frame) -> bool:
     if isinstance(frame, Open) and not isinstance(frame, Unpack):
         return frame.name.startswith(f"{RECOVERY_POINTS_DIR}/")
-    return isinstance(frame, Attach)
+    return False
 
 
 class Receiver:
@@ -92,6 +97,7 @@ class Receiver:
         store_as: Store every file under this name instead of the sender's.
         inventory: A fixed page inventory. By default, the receiver indexes the images in `directory`.
         streams: The stream limit for a new transfer. The attribute can be changed at any time.
+        on_stall: Called with True when the volume stops responding, and with False when it responds again.
     """
 
     def __init__(
@@ -103,6 +109,7 @@ class Receiver:
         inventory: Inventory | None = None,
         streams: int = 512,
         on_ended: Callable[[Progress], None] = lambda progress: None,
+        on_stall: Callable[[bool], None] = lambda is_stalled: None,
         max_pages: int = DEFAULT_MAX_PAGES,
         write_devices: bool = False,
         super_user: bool = False,
@@ -112,6 +119,7 @@ class Receiver:
         self._offer = offer or Offer()
         self._store_as = store_as
         self._volume = VolumeIdentity(directory)
+        self.volume_monitor = VolumeMonitor(directory, on_stall)
         self.streams = streams
         self._on_ended = on_ended
         self.on_get: OnGet = _refuse_get
@@ -231,12 +239,38 @@ class Receiver:
                 only_points and self.on_renewal is not None and renewal.is_renewal_request(ask)
             ):
                 await self.on_renewal(connection, ask, peer)
+            case FrameArrived(stream=stream, frame=Attach() as attach):
+                connection.stream = stream
+                await self._attach(connection, attach)
+            case FrameArrived(frame=Call() as call) if not only_points:
+                await self.on_get(connection, call, peer)
+            case _:
+                stalls = StallReporter(connection, self.volume_monitor)
+                is_transfer = isinstance(event, FrameArrived) and isinstance(event.frame, Open)
+                with stalls.running(is_transfer=is_transfer):
+                    await self._serve_request(
+                        connection, event, peer, stalls, only_points=only_points, point_handler=point_handler
+                    )
+
+    async def _serve_request(
+        self,
+        connection: FrameConnection,
+        event: Event,
+        peer: str,
+        stalls: StallReporter,
+        *,
+        only_points: bool,
+        point_handler: PointHandler | None,
+    ) -> None:
+        """Serve a connection whose first frame is a request that needs the volume."""
+        run_transfer = partial(self._run_transfer, connection, peer, stalls, point_handler)
+        match event:
             case FrameArrived(frame=Ask() as ask) if (
                 Capability.SYNC_REPORTS in connection.agreement.capabilities
                 and (report := sync_report.parse(ask)) is not None
             ):
-                resend = point_handler is not None and await asyncio.to_thread(
-                    point_handler.on_sync_report, self._shared.directory, report
+                resend = point_handler is not None and await self._use_volume(
+                    connection, partial(point_handler.on_sync_report, self._shared.directory, report)
                 )
                 await connection.send(sync_report.acknowledgement(resend=resend))
             case FrameArrived(frame=frame) if only_points and not _is_recovery_point_frame(frame):
@@ -250,33 +284,43 @@ class Receiver:
                 part: Open | None = request
                 while part is not None:
                     changes = await point_parts.begin(connection, part)
-                    await self._run_transfer(connection, part, peer, point_handler, changes)
+                    await run_transfer(part, changes)
                     part = await wait_for_next(connection, point_parts.is_part)
             case FrameArrived(frame=Open() as request) if is_bundle_in_series(connection, request):
                 bundle: Open | None = request
                 while bundle is not None:
                     # The decoder resets the role at every UNPACK.
                     connection.decoder.set_role(ConnectionRole.BUNDLES_FROM_SENDER)
-                    await self._run_transfer(connection, bundle, peer, point_handler)
+                    await run_transfer(bundle)
                     bundle = None if self._draining else await wait_for_next(connection, is_bundle_in_series)
             case FrameArrived(frame=Open() as request):
-                await self._run_transfer(connection, request, peer, point_handler)
-            case FrameArrived(stream=stream, frame=Attach() as attach):
-                connection.stream = stream
-                await self._attach(connection, attach)
-            case FrameArrived(frame=Get() | Call() as download):
+                await run_transfer(request)
+            case FrameArrived(frame=Get() as download):
                 await self.on_get(connection, download, peer)
             case FrameArrived(frame=Ask() as ask):
                 await self.on_ask(connection, ask, peer)
             case _:
                 raise DwcpError(ErrorCode.MALFORMED, "the first frame after HELLO must be OPEN or ATTACH")
 
+    async def _use_volume(self, connection: FrameConnection, work: Callable[[], T]) -> T:
+        """Run `work` in a thread once the volume responds, unless the peer disconnects first.
+
+        Otherwise, the requests of peers that have long given up would pile up while the volume hangs.
+        """
+
+        async def wait_and_run() -> T:
+            await self.volume_monitor.wait_responding()
+            return await asyncio.to_thread(work)
+
+        return await connection.with_pings(wait_and_run())
+
     async def _run_transfer(
         self,
         connection: FrameConnection,
-        request: Open,
         peer: str,
+        stalls: StallReporter,
         point_handler: PointHandler | None,
+        request: Open,
         changes: BaselineChanges | None = None,
     ) -> None:
         if self._store_as is not None:
@@ -286,10 +330,12 @@ class Receiver:
         components(request.name)
         handler = handler_for(request, point_handler)
         try:
-            await asyncio.to_thread(self._volume.check)
+            await self._use_volume(connection, self._volume.check)
             if handler is not None:
                 handler.check_size(request.name, request.size)
-                name = await asyncio.to_thread(handler.name, self._shared.directory, request.name)
+                name = await self._use_volume(
+                    connection, partial(handler.name, self._shared.directory, request.name)
+                )
                 request = replace(request, name=name)
         except OSError as error:
             raise disk_error(error, request.name) from error
@@ -317,6 +363,7 @@ class Receiver:
             peer=peer,
             streams=streams,
             quota=quota,
+            on_progress=stalls.record_progress,
             changes=changes,
             point_handler=point_handler,
         )
@@ -370,5 +417,6 @@ class Receiver:
 
     def close(self) -> None:
         self._images.close()
+        self.volume_monitor.close()
         self._cleanup_task.cancel()
         self._threads.shutdown(wait=False)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Final
@@ -14,6 +15,7 @@ from dwcp_runtime.transport.connection.frame_connection import (
     FrameConnection,
     dial_and_negotiate,
 )
+from dwcp_runtime.transport.connection.patience import Patience
 from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.wire.capabilities import Agreement, Offer
 from dwcp_runtime.transport.wire.connection_role import ConnectionRole
@@ -43,9 +45,11 @@ class ControlConnection(FrameConnection):
     def __init__(self, channel: Channel, agreement: Agreement, *, name: str) -> None:
         super().__init__(channel, agreement, ConnectionRole.CONTROL_FROM_RECEIVER)
         self._name = name
+        self.patience = Patience(math.inf, name)
+        """Each transfer that uses this connection sets its own."""
 
     async def next(self) -> Frame:
-        frame = await self.next_frame()
+        frame = await self.patience.next_frame(self)
         if frame is None:
             raise DwcpError(ErrorCode.CLOSED, f"{self._name} disconnected")
         if isinstance(frame, Cancel):

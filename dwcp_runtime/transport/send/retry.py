@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from dwcp_runtime.transport.connection.patience import ReceiverStalledError
 from dwcp_runtime.transport.wire.errors import DwcpError
 
 INITIAL_BACKOFF_SECONDS: Final = 0.1
@@ -29,7 +30,8 @@ class Retry:
         if progressed:
             self._last_progress, self._backoff = now, INITIAL_BACKOFF_SECONDS
         remaining = self._last_progress + self._timeout - now
-        if not error.retryable or remaining <= 0:
+        # An attempt has already waited for the whole timeout when it gives up on a stalled receiver.
+        if not error.retryable or remaining <= 0 or isinstance(error, ReceiverStalledError):
             raise error
         backoff, self._backoff = self._backoff, min(2 * self._backoff, MAX_BACKOFF_SECONDS)
         return min(backoff, remaining)

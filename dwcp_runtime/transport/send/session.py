@@ -20,6 +20,7 @@ from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.frame_connection import negotiate
 from dwcp_runtime.transport.connection.in_thread import discard_exception
+from dwcp_runtime.transport.connection.patience import Patience, ReceiverStalledError
 from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.file_version import Origin, Version
 from dwcp_runtime.transport.first_error import first_error
@@ -163,6 +164,7 @@ class SendSession:
             try:
                 with spans.phase("connect", self._transfer):
                     connection = await self._connect()
+                    connection.patience = Patience(self._request.retry_timeout, self._request.peer)
                     # The receiver sends PING while it rereads the data from an earlier run.
                     while not isinstance(opened := await connection.next(), Opened):
                         pass
@@ -186,6 +188,10 @@ class SendSession:
                     self._channel = None
                 else:
                     await connection.channel.close_gracefully()
+            except ReceiverStalledError as error:
+                # Do not wait for the receiver to close the connection, because it cannot.
+                await connection.send_error(error)
+                raise
             except DwcpError as error:
                 if self._connection is not None:
                     await self._connection.fail(error)

@@ -76,6 +76,7 @@ class StreamSupervisor:
         self._last_number = 0
         self._loop = asyncio.get_running_loop()
         self._last_progress = 0.0
+        self._control: ControlConnection | None = None
 
     def record_progress(self) -> None:
         self._last_progress = self._loop.time()
@@ -84,6 +85,7 @@ class StreamSupervisor:
         self, control: ControlConnection, opened: Opened, feed: BlockFeed, start: StartTask
     ) -> None:
         """Keep the desired number of streams running, and monitor them, until cancelled."""
+        self._control = control
         self.record_progress()
         start(self._pace())
         allowed = min(opened.streams, control.agreement.max_streams)
@@ -203,6 +205,9 @@ class StreamSupervisor:
         # If the whole transfer is ending, give the control connection time to report the reason.
         await asyncio.sleep(TICK_SECONDS)
         if self._file.schedule.done:
+            return
+        if self._control is not None and self._control.patience.is_receiver_stalled:
+            # The control connection gives up in time, and names the real cause.
             return
         stalled_seconds = self._loop.time() - self._last_progress
         if self.running:

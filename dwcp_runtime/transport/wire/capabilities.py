@@ -56,6 +56,8 @@ class Capability(IntFlag):
     """The receiver may list the all-zero blocks that it has as runs, instead of one digest for each."""
     REUSE = 524288
     """Bundles may follow each other on one control connection, which may also carry their blocks."""
+    STALLS = 1048576
+    """The receiver reports that its volume hangs."""
 
 
 SINGLE_FILE: Final = (
@@ -65,6 +67,7 @@ SINGLE_FILE: Final = (
     | Capability.SPARSE
     | Capability.ALLOCATION
     | Capability.TRACE
+    | Capability.STALLS
 )
 """The capabilities that serve the transfer of a single file and permit no other operation."""
 ALL: Final = Capability(sum(Capability))

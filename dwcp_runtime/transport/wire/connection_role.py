@@ -77,6 +77,7 @@ ALLOWED_FRAMES: Final[dict[ConnectionRole, frozenset[int]]] = {
         frames.Durable,
         frames.Resend,
         frames.Report,
+        frames.Stalled,
         frames.Unpacked,
         frames.Finished,
         frames.Cancel,
@@ -84,7 +85,7 @@ ALLOWED_FRAMES: Final[dict[ConnectionRole, frozenset[int]]] = {
     ),
     ConnectionRole.DATA_FROM_SENDER: _COMMON_FRAMES | _BLOCK_FRAMES,
     ConnectionRole.DATA_FROM_RECEIVER: _COMMON_FRAMES | _types(frames.Attached),
-    ConnectionRole.REQUEST_FROM_SENDER: _COMMON_FRAMES | _types(frames.Call, frames.Reply),
+    ConnectionRole.REQUEST_FROM_SENDER: _COMMON_FRAMES | _types(frames.Call, frames.Reply, frames.Stalled),
     ConnectionRole.REQUEST_FROM_RECEIVER: _COMMON_FRAMES,
 }
 

@@ -582,6 +582,13 @@ class Report(Frame):
     """Bytes of the file that are durable."""
 
 
+@frame(0x44, "I", needs=Capability.STALLS)
+class Stalled(Frame):
+    """Receiver: reports for how long its volume has been silent while the request made no progress."""
+
+    seconds: int
+
+
 @frame(0x50, "32s")
 class Finish(Frame):
     """Sender: all blocks have been sent, and must produce this root digest."""

@@ -113,6 +113,9 @@ MAX_DETAIL: Final = 128
 MAX_OUTCOMES: Final = 512
 """The entries in one UNPACKED, so that it is no longer than the largest HAVE."""
 
+MIN_STALL_SECONDS: Final = 4
+"""A receiver sends STALLED only after its volume has been silent for this long."""
+
 
 def clamp_file_time(nanoseconds: int) -> int:
     """Clamp a file timestamp to signed 64-bit nanoseconds, which cover 1677 to April 2262.
