@@ -9,18 +9,15 @@ https://www.qemu.org/docs/master/interop/qemu-qmp-ref.html.
 
 from __future__ import annotations
 
-import asyncio
-import os
 import re
 import struct
-import tempfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import IO, Any, Final
+from typing import Any, Final
 
 from dwcp_runtime.vms.errors import RetryableError
+from dwcp_runtime.vms.protect import qemu_files
 from dwcp_runtime.vms.protect.disk_identity import Layer
 from dwcp_runtime.vms.protect.qemu_graph import (
     PREFIX,
@@ -179,6 +176,7 @@ async def insert_nodes(monitor: Monitor, disks: Sequence[QemuDisk], *, scratch_d
         RetryableError: Another program has started to operate on the disks.
     """
     await _try_execute(monitor, "object-add", {"qom-type": "throttle-group", "id": _UNLIMITED_THROTTLE_GROUP})
+    may_reuse = not _scratch_nodes(await query_graph(monitor))
     for disk in disks:
         nodes = disk.nodes
         await _add_blank(monitor, nodes, size=disk.size)
@@ -186,10 +184,14 @@ async def insert_nodes(monitor: Monitor, disks: Sequence[QemuDisk], *, scratch_d
         if not disk.read_only:
             await _add_passthrough(monitor, nodes.top, nodes, below=nodes.bottom)
             await _add_guard(monitor, nodes.guard, nodes, backing=nodes.top)
-            # The file is anonymous, so nothing remains after QEMU closes it.
-            with tempfile.TemporaryFile(dir=scratch_dir) as scratch:
-                os.truncate(scratch.fileno(), disk.size)
-                await _add_file(monitor, nodes.scratch, scratch)
+            await qemu_files.add_scratch(
+                monitor,
+                nodes.scratch,
+                directory=scratch_dir,
+                disk=disk.name,
+                size=disk.size,
+                may_reuse=may_reuse,
+            )
     block_graph = await query_graph(monitor)
     if reason := busy_reason(block_graph):
         raise RetryableError(reason)
@@ -264,7 +266,8 @@ async def remove_nodes(monitor: Monitor) -> None:
         tops = [_passthrough_options(nodes.top, below=nodes.bottom) for nodes in filtered]
         await _try_execute(monitor, "blockdev-reopen", {"options": tops})
     for nodes in block_graph.view_nodes():
-        await _delete_nodes(monitor, block_graph, nodes.filter, nodes.scratch)
+        await _delete_nodes(monitor, block_graph, nodes.filter)
+    await _free_scratch_space(monitor, block_graph)
     if possible_releases(block_graph):
         await _reattach_disks(monitor, block_graph)
         block_graph = await query_graph(monitor)
@@ -275,7 +278,30 @@ async def remove_nodes(monitor: Monitor) -> None:
             await _detach_top(monitor, nodes)
             await _delete_nodes(monitor, block_graph, nodes.bottom, nodes.blank)
     await _try_execute(monitor, "object-del", {"id": _UNLIMITED_THROTTLE_GROUP})
-    await _close_files(monitor)
+    await _remove_descriptors(monitor)
+
+
+def _scratch_nodes(block_graph: BlockGraph) -> list[str]:
+    return [nodes.scratch for nodes in block_graph.view_nodes() if nodes.scratch in block_graph.below]
+
+
+async def _free_scratch_space(monitor: Monitor, block_graph: BlockGraph) -> None:
+    """Delete the scratch nodes. If QEMU keeps their files open, as for a paused guest, empty them first."""
+    async with qemu_files.held_open(monitor):
+        # A node has its own copy of the descriptor.
+        await _remove_descriptors(monitor)
+        keeps_files = bool(await qemu_files.own_descriptors(monitor))
+        for name in _scratch_nodes(block_graph):
+            if keeps_files:
+                # QEMU refuses this while a filter still uses the node.
+                await _try_execute(monitor, "block_resize", {"node-name": name, "size": 0})
+            await _delete_nodes(monitor, block_graph, name)
+
+
+async def _remove_descriptors(monitor: Monitor) -> None:
+    for each in await qemu_files.own_descriptors(monitor):
+        # If the guest has just been resumed, QEMU may have closed the descriptor by itself.
+        await _try_execute(monitor, "remove-fd", {"fdset-id": each.fdset, "fd": each.number})
 
 
 async def _reattach_disks(monitor: Monitor, block_graph: BlockGraph) -> None:
@@ -308,21 +334,8 @@ async def _add_node(monitor: Monitor, node: Mapping[str, Any]) -> None:
     await monitor.execute("blockdev-add", node)
 
 
-async def _add_file(monitor: Monitor, name: str, file: IO[bytes], *, read_only: bool = False) -> None:
-    async with monitor.session() as session:
-        fdset = await session.execute("add-fd", {"opaque": PREFIX}, file=file.fileno())
-        path = f"/dev/fdset/{fdset['fdset-id']}"
-        await _add_node(
-            session, {"driver": "file", "node-name": name, "filename": path, "read-only": read_only}
-        )
-
-
 async def _add_blank(monitor: Monitor, nodes: ViewNodes, *, size: int) -> None:
-    with tempfile.NamedTemporaryFile() as image:
-        image.write(_BLANK_IMAGE)
-        image.truncate(max(size, len(_BLANK_IMAGE)))
-        with Path(image.name).open("rb") as file:
-            await _add_file(monitor, nodes.blank, file, read_only=True)
+    await qemu_files.add_read_only(monitor, nodes.blank, _BLANK_IMAGE, size=size)
 
 
 async def _add_passthrough(
@@ -370,19 +383,3 @@ async def _try_execute(monitor: Monitor, command: str, arguments: Mapping[str, A
         raise
     except QmpError:
         return
-
-
-async def _close_files(monitor: Monitor) -> None:
-    """Make QEMU close the files that we passed to it.
-
-    The last process to close a large file waits for the file system. The files are opened here first, so that
-    this process waits instead of QEMU and its guest.
-    """
-    with ExitStack() as stack:
-        for fdset in await monitor.execute("query-fdsets"):
-            for entry in fdset["fds"]:
-                if entry.get("opaque") == PREFIX:
-                    with suppress(OSError):
-                        stack.enter_context(Path(f"/proc/{monitor.pid}/fd/{entry['fd']}").open("rb"))
-                    await monitor.execute("remove-fd", {"fdset-id": fdset["fdset-id"], "fd": entry["fd"]})
-        await asyncio.to_thread(stack.close)
