@@ -38,6 +38,10 @@ _MAX_VCPUS: Final = 8192
 _MAX_MEMORY_MIB: Final = 1 << 28
 _MAX_MESSAGE_LENGTH: Final = 300
 
+SECTOR_BYTES: Final = 512
+_SECTOR_SIZES: Final = frozenset(SECTOR_BYTES << shift for shift in range(13))
+"""QEMU and KubeVirt accept the powers of two from 512 bytes to 2 MiB."""
+
 _QEMU_PREFIX: Final = "qemu-system-"
 _RED_HAT_QEMU: Final = "/usr/libexec/qemu-kvm"
 """The only QEMU on Red Hat's distributions. It is not in PATH."""
@@ -60,6 +64,26 @@ def shorten(text: str) -> str:
 
 
 @dataclass(frozen=True, kw_only=True)
+class SectorSize:
+    """The sector size that a guest sees, in bytes."""
+
+    logical: int = SECTOR_BYTES
+    """The unit of the partition table. With another size, the guest does not find its partitions."""
+    physical: int = SECTOR_BYTES
+
+    @classmethod
+    def from_settings(cls, *, logical: int, physical: int) -> SectorSize | None:
+        """Return None if no hypervisor accepts these settings. A setting of 0 selects the default."""
+        logical = logical or SECTOR_BYTES
+        physical = physical or logical
+        is_valid = logical <= physical and {logical, physical} <= _SECTOR_SIZES
+        return cls(logical=logical, physical=physical) if is_valid else None
+
+
+DEFAULT_SECTOR_SIZE: Final = SectorSize()
+
+
+@dataclass(frozen=True, kw_only=True)
 class HardDisk:
     name: str
     bus: str = "virtio"
@@ -67,6 +91,8 @@ class HardDisk:
     scsi_controller: str = VIRTIO_SCSI
     """The controller's name in QEMU. It applies only to the `scsi` bus."""
     serial: str | None = None
+    sector_size: SectorSize | None = DEFAULT_SECTOR_SIZE
+    """None if the VM configuration does not state a valid size, as with KubeVirt's `matchVolume`."""
     shareable: bool = False
     """Whether other VMs could write to the same disk."""
     boot_index: int | None = None

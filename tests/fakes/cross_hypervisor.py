@@ -60,6 +60,22 @@ def source(kind, changes=None, **fields):
     return replace(point, record=replace(point.record, **{"definition": definition} | fields))
 
 
+def with_sector_size(kind, logical, physical, changes=None):
+    """Return a recovery point of the VM in which the data disk has this sector size."""
+    properties = [f"logical_block_size={logical}", f"physical_block_size={physical}"]
+    blockio = f"<blockio logical_block_size='{logical}' physical_block_size='{physical}'/>"
+    custom = json.dumps({"custom": {"logical": logical, "physical": physical}})
+    sectors = {
+        "libvirt": {"<shareable/>": blockio},
+        "qemu": {"share-rw=on": ",".join(properties)},
+        "proxmox": {
+            "kvm: 0": "kvm: 0\nargs: " + " ".join(f"-set device.scsi2.{each}" for each in properties)
+        },
+        "kubevirt": {'"shareable": true': f'"blockSize": {custom}'},
+    }
+    return source(kind, sectors[kind] | (changes or {}))
+
+
 def here_document(commands):
     begin = next(at for at, line in enumerate(commands) if line.startswith("cat >"))
     return "\n".join(commands[begin + 1 : commands.index("END_OF_FILE")])

@@ -22,6 +22,7 @@ STORAGES: Final = ("local-lvm", "ceph")
 _BOOLEAN: Final = "0|1|on|off|yes|no|true|false"
 _COUNT: Final = "[1-9][0-9]*"
 _OPTIONS: Final = {
+    "args": ".+",
     **dict.fromkeys(("acpi", "kvm", "localtime", "numa", "onboot", "protection", "tablet"), _BOOLEAN),
     **dict.fromkeys(("cores", "sockets", "vcpus"), _COUNT),
     "agent": ".+",
@@ -166,7 +167,8 @@ def _check_vm(spec: dict[str, Any]) -> None:
     order = [each["bootOrder"] for each in (*disks, *interfaces) if "bootOrder" in each]
     _require(len(set(order)) == len(order) and 0 not in order, "boot orders must be unique and positive")
     for disk in disks:
-        _fields(disk, "name disk serial bootOrder shareable")
+        _fields(disk, "name disk serial blockSize bootOrder shareable")
+        _fields(disk.get("blockSize", {}), "custom matchVolume")
         _require(re.fullmatch("[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?", disk["name"]), "invalid disk name")
         _require(disk["disk"]["bus"] in ("virtio", "scsi", "sata", "usb"), "unrecognized bus")
         _require(re.fullmatch("[A-Za-z0-9_.+-]{1,256}", disk.get("serial", "x")), "invalid serial")

@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from dwcp_runtime.vms.hardware import VIRTIO_SCSI, Clock, DefinitionError, StartOverrides
+from dwcp_runtime.vms.hardware import VIRTIO_SCSI, Clock, DefinitionError, SectorSize, StartOverrides
 from dwcp_runtime.vms.start.disks import sharing_lost
 from dwcp_runtime.vms.start.targets import Hypervisor, drill_hardware, generate_start_script, source_hardware
 from tests.fakes.cross_hypervisor import (
@@ -18,6 +18,7 @@ from tests.fakes.cross_hypervisor import (
     here_document,
     many_disks,
     source,
+    with_sector_size,
 )
 from tests.fakes.hypervisor_tools import check_object
 
@@ -42,7 +43,7 @@ def target(point, hypervisor):
         definition = json.dumps(shlex.split(text[text.rindex("\nqemu-") : text.rindex("\n)")]))
         files = {disk.name: disk.name for disk in point.record.disks}
     else:
-        options = re.findall(r" --(\w+) (\S+)", text[text.index("qm create") :])
+        options = re.findall(r" --(\w+) ('-set [^']+'|\S+)", text[text.index("qm create") :])
         definition = "".join(f"{name}: {value}\n" for name, value in options)
         # Proxmox VE stores the MAC address as the value of the model.
         definition = re.sub("['\"]", "", definition).replace(",macaddr=", "=")
@@ -149,6 +150,73 @@ def test_proxmox_firewall_rules_are_reported_if_an_interface_uses_them(hyperviso
         hypervisor, source("proxmox", {"firewall=1": f"firewall={firewall}"}), StartOverrides()
     ).lost
     assert any(each.startswith("the firewall rules for net0") for each in lost) == (firewall == "1")
+
+
+def sector_sizes(point, hypervisor):
+    """Return the sector sizes on the target by serial number, and the losses that concern them."""
+    lost = generate_start_script(hypervisor, point, StartOverrides()).lost
+    sizes = {disk.serial: disk.sector_size for disk in target(point, hypervisor)[0].disks}
+    return sizes, [each for each in lost if "sector size" in each or "block_size" in each]
+
+
+NATIVE_4K, EMULATED_512 = SectorSize(logical=4096, physical=4096), SectorSize(physical=4096)
+
+
+@pytest.mark.parametrize(("kind", "hypervisor"), PAIRS)
+@pytest.mark.parametrize("size", [NATIVE_4K, EMULATED_512])
+def test_sector_size_is_kept(kind, hypervisor, size):
+    point = with_sector_size(kind, size.logical, size.physical)
+    assert sector_sizes(point, hypervisor) == ({"DATA": size, "ROOT": SectorSize()}, [])
+    assert [disk.sector_size for disk in drill_hardware(point.record).disks] == [size, SectorSize()]
+
+
+@pytest.mark.parametrize("hypervisor", Hypervisor)
+@pytest.mark.parametrize("kind", ["qemu", "proxmox"])
+@pytest.mark.parametrize(
+    "default",
+    ["scsi-hd.physical_block_size=4k", "driver=scsi-hd,property=physical_block_size,value=0x1000"],
+)
+def test_sector_size_from_global_and_set_options_is_kept(kind, hypervisor, default):
+    options = f"-global {default} -set device.{SOURCES[kind][2]}.logical_block_size=4096"
+    changes = {
+        "qemu": {'"-netdev"': json.dumps([*options.split(), "-netdev"])[1:-1]},
+        "proxmox": {"kvm: 0": f"args: {options}"},
+    }
+    sizes, _ = sector_sizes(source(kind, changes[kind]), hypervisor)
+    assert sizes == {"DATA": NATIVE_4K, "ROOT": EMULATED_512}
+
+
+@pytest.mark.parametrize("hypervisor", [Hypervisor.LIBVIRT, Hypervisor.KUBEVIRT, Hypervisor.PROXMOX])
+@pytest.mark.parametrize(("size", "bus"), [(NATIVE_4K, "scsi"), (EMULATED_512, "sata")])
+def test_nvme_disk_moves_to_a_bus_that_supports_its_sector_size(hypervisor, size, bus):
+    point = with_sector_size(
+        "qemu", size.logical, size.physical, {"scsi-hd,bus=hba.0,drive=b": "nvme,drive=b"}
+    )
+    (disk,) = (each for each in target(point, hypervisor)[0].disks if each.serial == "DATA")
+    assert (disk.bus, disk.sector_size) == (bus, size)
+
+
+@pytest.mark.parametrize("hypervisor", Hypervisor)
+@pytest.mark.parametrize("setting", ['{"matchVolume": {}}', '{"custom": {"logical": 4096, "physical": 512}}'])
+def test_unknown_sector_size_is_reported(hypervisor, setting):
+    sizes, (loss,) = sector_sizes(
+        source("kubevirt", {'"DATA"': f'"DATA", "blockSize": {setting}'}), hypervisor
+    )
+    assert loss.startswith("the sector size of disk data")
+    assert sizes["DATA"] == (None if hypervisor is Hypervisor.KUBEVIRT else SectorSize())
+
+
+def test_sector_size_that_older_qemu_ignores_on_usb_is_reported():
+    point = with_sector_size("kubevirt", 4096, 4096, {'"lun": {"bus": "scsi"}': '"disk": {"bus": "usb"}'})
+    sizes, (loss,) = sector_sizes(point, Hypervisor.LIBVIRT)
+    assert (sizes["DATA"], "older than 9.0" in loss) == (NATIVE_4K, True)
+
+
+def test_set_option_for_a_device_that_was_dropped_is_dropped_too():
+    point = source("qemu", {'"-netdev"': '"-set", "device.gone.logical_block_size=4096", "-netdev"'})
+    assert "device.gone" not in "".join(
+        generate_start_script(Hypervisor.QEMU, point, StartOverrides()).commands
+    )
 
 
 ENABLES = {Hypervisor.LIBVIRT: "\nvirsh autostart ", Hypervisor.PROXMOX: '\nqm set "$number" --onboot 1'}

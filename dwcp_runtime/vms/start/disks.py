@@ -8,7 +8,14 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from dwcp_runtime.vms.hardware import VIRTIO_SCSI, DefinitionError, HardDisk, Hardware
+from dwcp_runtime.vms.hardware import (
+    DEFAULT_SECTOR_SIZE,
+    SECTOR_BYTES,
+    VIRTIO_SCSI,
+    DefinitionError,
+    HardDisk,
+    Hardware,
+)
 
 IDE_PORTS: Final = 4
 SATA_PORTS: Final = 6
@@ -24,6 +31,9 @@ MAX_DEFAULT_DEVICE_ID: Final = 20
 _MAX_SERIAL_BY_BUS: Final = {"scsi": _MAX_SCSI_SERIAL, "usb": MAX_DEFAULT_DEVICE_ID}
 """These limits apply to every target, because all run QEMU. A USB disk cannot have its own device ID."""
 
+_ATA_BUSES: Final = ("ide", "sata")
+"""QEMU supports only logical sectors of 512 bytes on these buses."""
+
 _VIRTIO_SCSI_TARGETS: Final = 256
 _SCSI_TARGETS: Final = 7
 """The narrowest of the emulated controllers has eight IDs and uses the last one itself."""
@@ -38,6 +48,8 @@ class DiskSupport:
     scsi_controllers: Collection[str]
     serial: re.Pattern[str] = SERIAL
     mixes_controllers: bool = True
+    unknown_sector_size: str = f"it gets {SECTOR_BYTES} bytes"
+    """Describes what happens to a disk whose sector size is not known."""
 
 
 def sharing_lost(disk: str) -> str:
@@ -71,6 +83,13 @@ def fit_disks(source: Hardware, support: DiskSupport, lost: list[str]) -> Hardwa
         if serial is not None and not _accepts_serial(serial, bus, support):
             serial = None
             lost.append(f"the serial number of disk {disk.name}")
+        if disk.sector_size is None:
+            lost.append(
+                f"the sector size of disk {disk.name}, which the VM configuration does not state "
+                f"({support.unknown_sector_size})"
+            )
+        elif bus == "usb" and disk.sector_size != DEFAULT_SECTOR_SIZE:
+            lost.append(f"the sector size of USB disk {disk.name}, if the target's QEMU is older than 9.0")
         if disk.shareable:
             lost.append(sharing_lost(disk.name))
         disks.append(replace(disk, bus=bus, scsi_controller=controller, serial=serial, shareable=False))
@@ -86,6 +105,8 @@ def _accepts_serial(serial: str, bus: str, support: DiskSupport) -> bool:
 def _free_bus(disk: HardDisk, chipset: str, support: DiskSupport, used: Counter[str]) -> str:
     # SATA is the first substitute because guests boot from it without additional drivers.
     for bus in (disk.bus, "sata", "scsi"):
+        if bus in _ATA_BUSES and disk.sector_size and disk.sector_size.logical != SECTOR_BYTES:
+            continue
         if bus in support.buses and (bus != "ide" or chipset == "pc" or chipset.startswith("pc-i440fx")):
             limit = support.buses[bus]
             if limit is None or used[bus] < limit:

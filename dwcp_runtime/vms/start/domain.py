@@ -30,6 +30,7 @@ from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM
 from dwcp_runtime.vms.recovery_points.store_layout import thin_file
 from dwcp_runtime.vms.start import domain_allowlist
 from dwcp_runtime.vms.start.disks import sharing_lost
+from dwcp_runtime.vms.start.qemu_sectors import parse_sector_size
 from dwcp_runtime.vms.start.start_script import TPM_LOST, VARIABLES_LOST, StartScript
 
 _HOST_DEVICES: Final = ("hostdev", "filesystem", "redirdev", "shmem", "lease")
@@ -452,11 +453,13 @@ def _disks(devices: Element, names: Sequence[str]) -> tuple[HardDisk, ...]:
 
 def _disk(name: str, disk: Element, controllers: Mapping[str, str]) -> HardDisk:
     bus = _attribute(disk, "target", "bus", "virtio")
+    blockio = disk.find("blockio")
     return HardDisk(
         name=name,
         bus=bus if bus in _BUSES else "sata",
         scsi_controller=controllers.get(_attribute(disk, "address", "controller", "0"), VIRTIO_SCSI),
         serial=disk.findtext("serial") or None,
+        sector_size=parse_sector_size({} if blockio is None else blockio.attrib),
         shareable=disk.find("shareable") is not None,
         boot_index=_boot_index(disk),
     )

@@ -13,6 +13,7 @@ from dwcp_runtime.vms.recovery_points.store_layout import thin_file
 from dwcp_runtime.vms.start import domain
 from dwcp_runtime.vms.start.disks import IDE_PORTS, Attachment, DiskSupport, attachments
 from dwcp_runtime.vms.start.qemu_builder import USB_PORTS
+from dwcp_runtime.vms.start.qemu_sectors import sector_properties
 
 DEFAULT_NETWORK: Final = "default"
 
@@ -82,6 +83,8 @@ def _add_disks(devices: Element, disks: Sequence[HardDisk], directory: str) -> N
         names[prefix] += 1
         if disk.serial is not None:
             SubElement(element, "serial").text = disk.serial
+        if sectors := sector_properties(disk.sector_size):
+            SubElement(element, "blockio", sectors)
         if disk.boot_index is not None:
             SubElement(element, "boot", {"order": str(disk.boot_index)})
         if disk.bus in ("scsi", "sata"):

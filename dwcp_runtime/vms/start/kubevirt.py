@@ -9,7 +9,15 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from dwcp_runtime.vms.hardware import VIRTIO_SCSI, DefinitionError, HardDisk, Hardware, StartOverrides
+from dwcp_runtime.vms.hardware import (
+    DEFAULT_SECTOR_SIZE,
+    VIRTIO_SCSI,
+    DefinitionError,
+    HardDisk,
+    Hardware,
+    SectorSize,
+    StartOverrides,
+)
 from dwcp_runtime.vms.recovery_points.store_layout import thin_file
 from dwcp_runtime.vms.start.clock import fit_clock
 from dwcp_runtime.vms.start.disks import DiskSupport, fit_disks
@@ -28,6 +36,7 @@ _DISKS: Final = DiskSupport(
     buses=dict.fromkeys(("virtio", "scsi", "sata", "usb")),
     scsi_controllers=(VIRTIO_SCSI,),
     serial=re.compile(r"[A-Za-z0-9_.+-]{1,256}"),
+    unknown_sector_size="it gets the sector size of its new volume",
 )
 """See KubeVirt's pkg/storage/admitters/disks.go."""
 
@@ -190,6 +199,14 @@ def _data_volume(point: RemotePoint, name: str, disk: HardDisk, overrides: Start
     }
 
 
+def _block_size(size: SectorSize | None) -> dict[str, Any]:
+    if size is None:
+        return {"blockSize": {"matchVolume": {}}}
+    if size == DEFAULT_SECTOR_SIZE:
+        return {}
+    return {"blockSize": {"custom": {"logical": size.logical, "physical": size.physical}}}
+
+
 def _virtual_machine(
     point: RemotePoint, name: str, hardware: Hardware, overrides: StartOverrides
 ) -> dict[str, Any]:
@@ -202,6 +219,7 @@ def _virtual_machine(
                     "name": object_name(disk.name),
                     "disk": {"bus": disk.bus},
                     **({} if disk.serial is None else {"serial": disk.serial}),
+                    **_block_size(disk.sector_size),
                     **({} if disk.boot_index is None else {"bootOrder": disk.boot_index}),
                 }
                 for disk in hardware.disks

@@ -10,7 +10,15 @@ from msgspec import Meta, Struct
 
 from charts_py.contract.schema.quantity import parse
 from dwcp_runtime.vms.config_limits import load_json
-from dwcp_runtime.vms.hardware import Clock, DefinitionError, HardDisk, Hardware, Nic
+from dwcp_runtime.vms.hardware import (
+    DEFAULT_SECTOR_SIZE,
+    Clock,
+    DefinitionError,
+    HardDisk,
+    Hardware,
+    Nic,
+    SectorSize,
+)
 
 _MEBIBYTE: Final = 1 << 20
 _NANO: Final = 10**9
@@ -31,11 +39,26 @@ class _Target(_Part, frozen=True):
     bus: str = "virtio"
 
 
+class _CustomBlockSize(_Part, frozen=True):
+    logical: int = 0
+    physical: int = 0
+
+
+class _Feature(_Part, frozen=True):
+    enabled: bool = True
+
+
+class _BlockSize(_Part, frozen=True):
+    custom: _CustomBlockSize | None = None
+    match_volume: _Feature = _Feature(enabled=False)
+
+
 class _Disk(_Part, frozen=True):
     name: str
     disk: _Target | None = None
     lun: _Target | None = None
     serial: str | None = None
+    block_size: _BlockSize = _BlockSize()
     shareable: bool = False
     boot_order: _Count | None = None
 
@@ -185,6 +208,13 @@ def _disk(device: _Disk) -> HardDisk:
         name=device.name,
         bus=bus if bus in _BUSES else "virtio",
         serial=device.serial or None,
+        sector_size=_sector_size(device.block_size),
         shareable=device.shareable,
         boot_index=device.boot_order,
     )
+
+
+def _sector_size(size: _BlockSize) -> SectorSize | None:
+    if size.custom is not None:
+        return SectorSize.from_settings(logical=size.custom.logical, physical=size.custom.physical)
+    return None if size.match_volume.enabled else DEFAULT_SECTOR_SIZE

@@ -19,10 +19,17 @@ from dwcp_runtime.vms.hardware import (
     HardDisk,
     Hardware,
     Nic,
+    SectorSize,
     StartOverrides,
     name_set,
 )
-from dwcp_runtime.vms.qemu_options import format_properties, is_key, parse_command_line, parse_properties
+from dwcp_runtime.vms.qemu_options import (
+    Option,
+    format_properties,
+    is_key,
+    parse_command_line,
+    parse_properties,
+)
 from dwcp_runtime.vms.recovery_points import proxmox_config
 from dwcp_runtime.vms.recovery_points.record import Record
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM, state_file
@@ -32,6 +39,7 @@ from dwcp_runtime.vms.start.autostart import PROXMOX_TRUE, restore_autostart
 from dwcp_runtime.vms.start.clock import fit_clock
 from dwcp_runtime.vms.start.disks import IDE_PORTS, SATA_PORTS, DiskSupport, fit_disks
 from dwcp_runtime.vms.start.qemu_hardware import read_clock, read_kernel_boot
+from dwcp_runtime.vms.start.qemu_sectors import DISK_DRIVERS, read_sector_options, set_options
 from dwcp_runtime.vms.start.start_script import (
     KERNEL_LOST,
     OTHER_SETTINGS_LOST,
@@ -113,10 +121,8 @@ class TargetConfig:
 def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
     """Return the hypervisor-neutral hardware of a Proxmox VE VM. Raises DefinitionError."""
     vm_options = _options(definition, disks)
-    if len(arguments := vm_options.get("args", "")) > _MAX_ARGS:
-        raise DefinitionError(f"the VM configuration has more than {_MAX_ARGS} characters in args")
-    argv_json = json.dumps(["kvm", *proxmox_config.split_args(arguments)])
-    _, qemu_options = parse_command_line(argv_json)
+    qemu_options = _qemu_options(vm_options)
+    sector_sizes = _sector_sizes(qemu_options, disks)
     order = {name: index for index, name in enumerate(_boot_order(vm_options))}
     controllers = {scsihw: name for name, scsihw in _SCSIHW.items()}
     return Hardware(
@@ -140,6 +146,7 @@ def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
                 bus=_slot(disk)[0],
                 scsi_controller=controllers.get(vm_options.get("scsihw", "lsi"), VIRTIO_SCSI),
                 serial=unquote(parse_properties(vm_options[disk], "file").get("serial", "")) or None,
+                sector_size=sector_sizes[disk],
                 boot_index=order.get(disk),
             )
             for disk in sorted(disks, key=_attachment_order)
@@ -147,6 +154,25 @@ def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
         nics=tuple(_nic(vm_options[name], order.get(name)) for name in _nic_names(vm_options)),
         boot=read_kernel_boot(qemu_options),
     )
+
+
+def _qemu_options(vm_options: Mapping[str, str]) -> list[Option]:
+    if len(arguments := vm_options.get("args", "")) > _MAX_ARGS:
+        raise DefinitionError(f"the VM configuration has more than {_MAX_ARGS} characters in args")
+    _, options = parse_command_line(json.dumps(["kvm", *proxmox_config.split_args(arguments)]))
+    return options
+
+
+def _sector_sizes(qemu_options: Sequence[Option], slots: Sequence[str]) -> dict[str, SectorSize | None]:
+    """Proxmox VE has no option for the sector size, but `args` can set it. A device's ID is its slot."""
+    sectors = read_sector_options(qemu_options)
+    return {slot: sectors.sector_size({"driver": DISK_DRIVERS[_slot(slot)[0]], "id": slot}) for slot in slots}
+
+
+def _sector_args(sizes: Mapping[str, SectorSize | None]) -> dict[str, str]:
+    """Return the option for `qm` that gives these sector sizes to the slots, if they need one."""
+    arguments = [argument for slot, size in sizes.items() for argument in set_options(slot, size)]
+    return {"args": " ".join(arguments)} if arguments else {}
 
 
 def _clock(vm_options: Mapping[str, str]) -> Clock:
@@ -219,6 +245,17 @@ def _properties(name: str, properties: Mapping[str, str], script: StartScript) -
     return safe
 
 
+def _adapt_args(vm_options: Mapping[str, str], disks: Sequence[str], script: StartScript) -> dict[str, str]:
+    """Keep only the sector sizes, because other QEMU arguments can refer to the source host."""
+    try:
+        kept = _sector_args(_sector_sizes(_qemu_options(vm_options), disks))
+    except DefinitionError:
+        kept = {}
+    if vm_options["args"] != kept.get("args"):
+        script.lost.append(f"args{', except for the sector sizes' if kept else ''}: {vm_options['args']}")
+    return kept
+
+
 def adapt(point: RemotePoint, overrides: StartOverrides, script: StartScript) -> TargetConfig:
     """Adapt a Proxmox VE configuration to another host, and add the notes about it to `script`."""
     names = [disk.name for disk in point.record.disks]
@@ -256,6 +293,8 @@ def adapt(point: RemotePoint, overrides: StartOverrides, script: StartScript) ->
             )
         elif name in _ALLOWED_OPTIONS and ("/" not in value or name == "smbios1"):
             config.options[name] = value
+        elif name == "args":
+            config.options |= _adapt_args(vm_options, names, script)
         elif name not in _REGENERATED_OPTIONS and name not in all_disks:
             script.lost.append(f"{name}: {value}")
     if overrides.cpu_model:
@@ -363,15 +402,16 @@ def _from_hardware(
         options[f"net{index}"] = f"{nic.closest_model(_NIC_MODELS)}{mac},bridge={bridge}"
         order[f"net{index}"] = nic.boot_index
     used: Counter[str] = Counter()
-    disks = {}
+    disks, sector_sizes = {}, {}
     for disk in hardware.disks:
         slot = f"{disk.bus}{used[disk.bus]}"
         used[disk.bus] += 1
         serial = "" if disk.serial is None else f",serial={quote(disk.serial, safe='')}"
         disks[slot] = (thin_file(disk.name), storage, serial and shlex.quote(serial))
         order[slot] = disk.boot_index
+        sector_sizes[slot] = disk.sector_size
     return TargetConfig(
-        options=options,
+        options=options | _sector_args(sector_sizes),
         disks=disks,
         efi_storage=storage if hardware.uefi else None,
         boot=[name for _, name in sorted((index, name) for name, index in order.items() if index)],

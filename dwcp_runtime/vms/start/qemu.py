@@ -27,6 +27,7 @@ from dwcp_runtime.vms.start.libvirt import unversioned_machine_type
 from dwcp_runtime.vms.start.qemu_allowlist import NETWORK_KEYS, NIC_KEYS, OptionFilter
 from dwcp_runtime.vms.start.qemu_builder import DISKS, build_command, find_uefi_variables, needed_files
 from dwcp_runtime.vms.start.qemu_hardware import DEFAULT_PROGRAM
+from dwcp_runtime.vms.start.qemu_sectors import device_with_sector_size
 from dwcp_runtime.vms.start.start_script import (
     EXIT_BEFORE_START,
     OTHER_SETTINGS_LOST,
@@ -83,14 +84,20 @@ def adapt(
     )
     drives = qemu_drives.rewrite_drives(options, disks, option_filter, has_variables=has_variables)
     groups = [[program]]
+    device_ids: set[str] = set()
     for at, option in enumerate(options):
         if option.name in ("netdev", "nic", "net"):
             option = _with_network(option, overrides.network, script)
         elif option.name == "cpu":
             option = _with_cpu(option, overrides.cpu_model, script)
+        elif device_with_sector_size(option) in device_ids:
+            groups.append(option.argv)
+            continue
         allowed = drives[at] if at in drives else option_filter.apply(option)
         if allowed is not None:
             groups.append(allowed.argv)
+            if allowed.name == "device":
+                device_ids.add(allowed.properties("driver").get("id", ""))
     if any(PASSWORD_FILE in each[-1] for each in groups):
         groups.append(PASSWORD_OPTION)
     return groups

@@ -19,6 +19,7 @@ from dwcp_runtime.vms.start.disks import (
     attachments,
 )
 from dwcp_runtime.vms.start.ownership import digest
+from dwcp_runtime.vms.start.qemu_sectors import sector_properties
 
 USB_PORTS: Final = 15
 """The maximum for one xHCI controller."""
@@ -135,7 +136,7 @@ def build_command(
         ids = {"drive": node, "id": disk.name if disk.name[0].isalpha() else f"disk.{disk.name}"}
         serial = {} if disk.serial is None else {"serial": disk.serial}
         keys = {"driver": device["driver"]} | ids | device | serial | _boot_index(disk.boot_index)
-        yield ["-device", format_properties(keys, "driver")]
+        yield ["-device", format_properties(keys | sector_properties(disk.sector_size), "driver")]
     for number, nic in enumerate(hardware.nics):
         backend = _bridge_or_user(overrides.network) if network is None else network(number)
         model = nic.closest_model({*NIC_MODELS, "virtio-net-device"})

@@ -1,13 +1,14 @@
 """A real QEMU accepts the generated command lines, and its firmware boots the disk that the source did."""
 
 import json
+import re
 import subprocess
 
 import pytest
 
 from dwcp_runtime.vms.hardware import StartOverrides
 from dwcp_runtime.vms.start.targets import Hypervisor, generate_start_script
-from tests.fakes.cross_hypervisor import source
+from tests.fakes.cross_hypervisor import SOURCES, source, with_sector_size
 from tests.fakes.vm_configs import remote_point
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("qemu-system-x86_64", "qemu-img")]
@@ -38,6 +39,37 @@ CASES = {
 }
 
 
+def qemu_command(point):
+    script = "\n".join(generate_start_script(Hypervisor.QEMU, point, StartOverrides()).commands)
+    command = script[script.rindex("\nqemu-") + 1 : script.rindex("\n)")]
+    # Nested virtualization can run a BIOS far more slowly than emulation does.
+    return command.replace("-accel kvm ", "")
+
+
+@pytest.mark.parametrize("kind", SOURCES)
+def test_disks_have_the_sector_sizes_of_the_source(tmp_path, kind):
+    point = with_sector_size(kind, 4096, 8192)
+    for disk in point.record.disks:
+        subprocess.run(
+            ["qemu-img", "create", "-qf", "qcow2", f"{disk.name}.qcow2", "1M"], cwd=tmp_path, check=True
+        )
+    command = qemu_command(point).replace("-serial stdio", "")
+    devices = subprocess.check_output(
+        ["sh", "-c", f"exec {command} -S -display none -monitor stdio"],
+        cwd=tmp_path,
+        input="info qtree\nquit\n",
+        text=True,
+        timeout=120,
+    )
+    pattern = (
+        r'logical_block_size = (\d+)[^"]*?physical_block_size = (\d+)(?:(?!dev: ).)*?serial = "(ROOT|DATA)"'
+    )
+    assert sorted(re.findall(pattern, devices, re.DOTALL)) == [
+        ("4096", "8192", "DATA"),
+        ("512", "512", "ROOT"),
+    ]
+
+
 @pytest.mark.parametrize("case", CASES)
 def test_firmware_boots_the_second_disk_if_the_source_did(tmp_path, case):
     root, data = CASES[case].record.disks
@@ -46,10 +78,7 @@ def test_firmware_boots_the_second_disk_if_the_source_did(tmp_path, case):
         subprocess.run(
             ["qemu-img", "convert", "-O", "qcow2", "raw", f"{disk.name}.qcow2"], cwd=tmp_path, check=True
         )
-    script = "\n".join(generate_start_script(Hypervisor.QEMU, CASES[case], StartOverrides()).commands)
-    command = script[script.rindex("\nqemu-") + 1 : script.rindex("\n)")]
-    # Nested virtualization can run a BIOS far more slowly than emulation does.
-    command = command.replace("-accel kvm ", "")
+    command = qemu_command(CASES[case])
     result = subprocess.run(
         ["sh", "-c", f"exec {command} -device isa-debug-exit,iobase=0xf4"],
         cwd=tmp_path,

@@ -26,6 +26,7 @@ from dwcp_runtime.vms.hardware import (
 )
 from dwcp_runtime.vms.qemu_options import ENABLED, Option, parse_command_line, parse_properties
 from dwcp_runtime.vms.start import qemu_drives
+from dwcp_runtime.vms.start.qemu_sectors import DISK_DRIVERS, read_sector_options
 
 DEFAULT_PROGRAM: Final = "qemu-system-x86_64"
 
@@ -115,14 +116,18 @@ def _disks(
     by_drive = {device["drive"]: at for at, device in enumerate(devices) if "drive" in device}
     by_id = {device["id"]: at for at, device in enumerate(devices) if "id" in device}
     controllers = _scsi_controllers(devices)
+    sectors = read_sector_options(options)
     placed: list[tuple[tuple[int, int], HardDisk]] = []
     for name in names:
         drive, position = located.get(name, (None, len(options)))
         at = by_id.get(name) if drive is None else by_drive.get(drive)
         if at is not None:
-            placed.append(((1, at), _device_disk(name, devices[at], controllers, chipset)))
+            disk = _device_disk(name, devices[at], controllers, chipset)
+            placed.append(((1, at), replace(disk, sector_size=sectors.sector_size(devices[at]))))
         elif drive is not None:
-            placed.append(((0, position), _implicit_disk(name, options[position], chipset)))
+            disk = _implicit_disk(name, options[position], chipset)
+            sector_size = sectors.sector_size({"driver": DISK_DRIVERS[disk.bus]})
+            placed.append(((0, position), replace(disk, sector_size=sector_size)))
         else:
             placed.append(((2, 0), HardDisk(name=name)))
     return [disk for _, disk in sorted(placed, key=lambda each: each[0])]
