@@ -107,6 +107,10 @@ DEBIAN_PACKAGES = {
     "qemu-img": "qemu-utils",
     "qemu-nbd": "qemu-utils",
     "systemd-analyze": "systemd",
+    "fusermount": "fuse3",
+    "losetup": "mount",
+    "mkfs.exfat": "exfatprogs",
+    "mount.exfat-fuse": "exfat-fuse",
 }
 """The Debian package of each program whose package has a different name."""
 

@@ -4,7 +4,8 @@ Both sides use these rules:
 
 - With `--delete`, the sender lists the receiver's files. The filter patterns and `--max-delete` determine
   what to remove, and exactly that is removed. This includes entries that are in the way because a file has
-  become a directory, or the reverse.
+  become a directory, or the reverse. The listing is first translated to the sender's spelling of each name;
+  see `spelling`.
 - Without an explicit request, a receiver removes only single entries: a file or link where a directory is to
   be created, or an empty directory. rsync does the same without `--delete` and `--force`.
 """
@@ -13,17 +14,44 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import NamedTuple, Protocol
+from types import MappingProxyType
+from typing import Final, NamedTuple, Protocol
 
 from blake3 import blake3
+
+NOT_A_DIRECTORY: Final = "the name exists and is not a directory"
+"""Senders match this exact text to learn from an older receiver that a name exists; see `spelling`."""
 
 
 class Excluder(Protocol):
     """The part of `Filters` that removal planning needs."""
 
     def excludes(self, name: str, *, is_directory: bool) -> bool: ...
+
+
+class RespelledPatterns:
+    """Excludes an entry if a pattern matches its path in the sender's spelling or in the receiver's."""
+
+    def __init__(self, patterns: Excluder) -> None:
+        self._patterns = patterns
+        self._stored: dict[str, str] = {}
+
+    def add(self, filter_path: str, stored_name: str) -> None:
+        """Record that the receiver lists the last component of `filter_path` as `stored_name`."""
+        self._stored[filter_path] = stored_name
+
+    def excludes(self, name: str, *, is_directory: bool) -> bool:
+        if self._patterns.excludes(name, is_directory=is_directory):
+            return True
+        sent = stored = ""
+        for component in name.split("/") if self._stored else ():
+            sent = member_name(sent, component)
+            stored = member_name(stored, self._stored.get(sent, component))
+            if stored != sent and self._patterns.excludes(stored, is_directory=is_directory or sent != name):
+                return True
+        return False
 
 
 class SentDirectory(NamedTuple):
@@ -54,7 +82,7 @@ class RemovalPlan:
     after: list[Tree] = field(default_factory=list)
     """Trees that exist only at the receiver. They are removed after everything else has arrived."""
     refused: dict[str, str] = field(default_factory=dict)
-    """Names that cannot be sent because an existing entry must stay, each with the reason."""
+    """Names that are neither sent nor removed because an existing entry must stay, each with the reason."""
 
     reason: str = ""
     """Why nothing is removed even though there are entries to remove; otherwise empty."""
@@ -79,6 +107,27 @@ class RemovalPlan:
 
 RemoteMembers = Mapping[str, Mapping[str, int]]
 """The receiver's listing: maps each directory to the full names of its members and their modes."""
+
+
+def member_name(directory: str, basename: str) -> str:
+    return f"{directory}/{basename}" if directory else basename
+
+
+def only_members(listed: Sequence[Sequence[object]], queried: Collection[str]) -> list[Sequence[object]]:
+    """Return a listing without the entries for `queried` names that turned out not to be directories.
+
+    Such an entry repeats the sender's spelling, so it does not show what its parent directory lists. Parents
+    must be queried before their members.
+    """
+    remaining = set(queried)
+    members: list[Sequence[object]] = []
+    for entry in reversed(listed):
+        name, mode = str(entry[0]), entry[1]
+        if name in remaining and stat.S_IFMT(int(str(mode))) not in (stat.S_IFDIR, stat.S_IFLNK):
+            remaining.remove(name)
+        else:
+            members.append(entry)
+    return members[::-1]
 
 
 def group_by_directory(listed: Iterable[Sequence[object]]) -> dict[str, dict[str, int]]:
@@ -127,11 +176,13 @@ def plan(
     shadowed: set[str],
     follows_symlinks: bool = False,
     exists_locally: Callable[[str], bool] = lambda name: False,
+    unidentified: Mapping[str, str] = MappingProxyType({}),
 ) -> RemovalPlan:
     """Plan the removals that mirror the directories in `sent`.
 
     `remote` must also list the full contents of the candidates. A name for which `exists_locally` is true is
-    kept: it could not be inspected, or it comes from another source path.
+    kept: it could not be inspected, or it comes from another source path. `unidentified` maps a directory to
+    a sent name that may refer to any of its entries, so nothing is removed from it.
     """
     result = RemovalPlan()
     for name, mode, path, is_replaced in candidates(
@@ -141,6 +192,12 @@ def plan(
             continue
         collector = _RemovalCollector(remote, patterns)
         collector.add(name, mode, path)
+        if collector.names and (sent_name := unidentified.get(name.rpartition("/")[0])) is not None:
+            result.refused[name] = (
+                f"not removed, because the receiver cannot tell whether {sent_name} is another spelling of "
+                "this name; upgrade NovaCron there, or remove the entry with `dwcp rm`"
+            )
+            continue
         if is_replaced and collector.excluded:
             excluded_name = collector.excluded[0]
             subject = "it" if excluded_name == name else excluded_name
@@ -211,7 +268,7 @@ def replacement_refusal(
     One of the two must be a directory. `inside` lists the members of an existing directory.
     """
     if not stat.S_ISDIR(existing_mode):
-        return None if may_replace else "the name exists and is not a directory"
+        return None if may_replace else NOT_A_DIRECTORY
     if not may_replace or stat.S_ISDIR(incoming_mode):
         return "a directory with that name exists"
     if not inside:

@@ -92,3 +92,17 @@ def test_receiver_replaces_only_single_entries_without_delete():
     )
     assert removal.replacement_refusal(DIRECTORY, FILE, may_replace=False)
     assert removal.replacement_refusal(FILE, DIRECTORY, may_replace=False)
+
+
+def test_listing_of_a_file_by_its_own_name_does_not_count_as_a_member():
+    members = [["top/A", FILE], ["top/b", FILE], ["top/c", LINK]]
+    listed = [*members, ["top/a", FILE], ["top/b", FILE]]
+    assert removal.only_members(listed, ["top", "top/a", "top/b", "top/c"]) == members
+
+
+def test_pattern_for_the_receivers_spelling_of_a_directory_excludes_its_members():
+    patterns = removal.RespelledPatterns(Filters(parse_rules([("Cache/", False)])))
+    assert not patterns.excludes("top/cache/x", is_directory=False)
+    patterns.add("top/cache", "Cache")
+    assert patterns.excludes("top/cache/x", is_directory=False)
+    assert not patterns.excludes("top/cache", is_directory=False)

@@ -8,7 +8,7 @@ import os
 import stat
 import tempfile
 import time
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePath
 from typing import Any
@@ -177,8 +177,11 @@ class _GetMany:
             user_name=b"" if user.isdigit() else os.fsencode(user),
             group_name=b"" if group.isdigit() else os.fsencode(group),
         )
-        with suppress(OSError):
-            AttributeSetter(super_user=False).apply(str(path), desired, extended=False)
+        try:
+            problems = AttributeSetter(super_user=False).apply(str(path), desired, extended=False)
+        except OSError as error:
+            problems = [f"stored without its attributes: {(error.strerror or str(error)).lower()}"]
+        self.skipped += [(str(path), problem) for problem in problems]
 
     def status_line(self) -> str:
         getter = self.current

@@ -31,6 +31,7 @@ from dwcp_runtime.transport.lifetime import Lifetime
 from dwcp_runtime.transport.packed_list import PackedList
 from dwcp_runtime.transport.progress import FINAL_STATES, Progress, State
 from dwcp_runtime.transport.query.server import QueryServer
+from dwcp_runtime.transport.receive.confirmed_names import ConfirmedNames
 from dwcp_runtime.transport.receive.receiver import Receiver
 from dwcp_runtime.transport.receive.staging import INCOMING, stage_path
 from dwcp_runtime.transport.send.combined_progress import add_progress
@@ -358,6 +359,7 @@ class DirectoryDownloader(BaseDownloader):
         try:
             await self._download(receiver)
         finally:
+            ConfirmedNames(directory / INCOMING).clear()
             clean_up(directory, [run.name for run in self._runs if run.state is State.DONE])
         return self.outcome
 

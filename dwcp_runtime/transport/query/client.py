@@ -70,9 +70,8 @@ class QueryClient:
         result = QueryResult()
         digests = dict(trees)
         for batch in _batches(list(digests), extra_bytes=_DIGEST_BYTES):
-            await self._send_query(
-                {"remove": batch, "deep": True, "only": [digests[name] for name in batch]}, result
-            )
+            only = [digests[name] for name in batch]
+            await self._send_query({"remove": batch, "deep": True, "only": only, "spellings": True}, result)
         return result
 
     async def _send_query(self, query: dict[str, Any], result: QueryResult) -> None:

@@ -22,6 +22,7 @@
    place.
 
 A bundle of small files arrives in the same way, but is unpacked instead of renamed (`unpack.py`).
+`access.py` sets owners and permissions, and `stored_names.py` resolves names where case is ignored.
 `ImageIndexer` maintains the page index of the disk images in the directory. Abandoned stages are eventually
 removed (`resume.py`).
 """

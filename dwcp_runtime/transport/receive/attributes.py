@@ -8,13 +8,12 @@ from __future__ import annotations
 import os
 import stat
 import time
-from contextlib import suppress
 from functools import cache
 from typing import Final, NamedTuple
 
 from dwcp_runtime.transport import directory_digest, extended_attributes, owners
 from dwcp_runtime.transport.bundle import Entry
-from dwcp_runtime.transport.receive.file_system import set_mode
+from dwcp_runtime.transport.receive.access import check_not_exposed, exposes, is_permitted, set_mode
 
 _SET_ID_BITS: Final = stat.S_ISUID | stat.S_ISGID
 _CREATE_FLAGS: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC
@@ -90,15 +89,14 @@ class AttributeSetter:
         return os.open(name, _CREATE_FLAGS, self._mode(entry) & 0o777, dir_fd=dir_fd)
 
     def apply(self, file: int | str, entry: Entry, *, extended: bool, is_new: bool = False) -> list[str]:
-        """Set the attributes on a path or descriptor.
-
-        Return the names of extended attributes that cannot be set.
+        """Set the attributes on a path or descriptor. Return a message for each kind that cannot be set.
 
         With `is_new`, attributes that the file has had since `create_file` are skipped, as there may be
         millions of files.
 
         Raises:
             OSError: A system call failed.
+            PathRefusedError: With `is_new`, the file would be readable by more users than requested.
             ValueError: The entry has an invalid value.
         """
         is_link = stat.S_ISLNK(entry.mode)
@@ -108,17 +106,27 @@ class AttributeSetter:
         if initial is None or user not in (-1, initial.user) or group not in (-1, initial.group):
             # Keep the current owner if the new one cannot be set, for example in a container with few mapped
             # IDs.
-            with suppress(PermissionError):
-                os.chown(file, user, group, follow_symlinks=not is_link)
+            is_permitted(os.chown, file, user, group, follow_symlinks=not is_link)
+        problems: list[str] = []
+        # Set the mode after the owner, because chown clears some mode bits.
         if not is_link and (initial is None or mode != initial.mode):
-            # Set the mode after the owner, because chown clears some mode bits.
-            set_mode(file, mode)
-        lost: list[str] = []
+            actual = set_mode(file, mode)
+            if is_new:
+                check_not_exposed(actual, mode)
+            if actual != mode:
+                readers = ", so more users can read it" if exposes(actual, mode) else ""
+                problems.append(
+                    f"stored with mode {actual:04o} instead of {mode:04o}{readers}: chmod is refused at the "
+                    "destination"
+                )
         if extended and not is_link and (initial is None or initial.has_extended or entry.extended):
             # Set these after the mode, because chmod would modify an ACL.
             lost = extended_attributes.apply(file, entry.extended, super_user=self.super_user)
-        os.utime(file, ns=(time.time_ns(), entry.modified), follow_symlinks=not is_link)
-        return lost
+            if lost:
+                problems.append(f"stored without {', '.join(lost)}: see `dwcp receive --super`")
+        if not is_permitted(os.utime, file, ns=(time.time_ns(), entry.modified), follow_symlinks=not is_link):
+            problems.append("stored without its modification time: setting it is refused at the destination")
+        return problems
 
     def _initial_attributes(self, file: int | str, mode: int) -> _InitialAttributes:
         """Return the attributes that `create_file` produces. Only one file per mode is inspected."""

@@ -6,7 +6,6 @@ import ctypes
 import errno
 import os
 import re
-import stat
 from collections.abc import Iterable
 from contextlib import suppress
 from itertools import groupby
@@ -15,7 +14,6 @@ from typing import Final
 
 from dwcp_runtime.encoding.page_buffer import ThreadBuffer
 from dwcp_runtime.encoding.pages import PAGE, may_have_zero_pages, zero_pages
-from dwcp_runtime.transport.extended_attributes import copy_acl
 from dwcp_runtime.transport.target_name import no_space_advice
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
@@ -100,30 +98,6 @@ def sync_file_system(path: Path) -> None:
             raise OSError(error_number, os.strerror(error_number), os.fspath(path))
     finally:
         os.close(file)
-
-
-def set_mode(file: int | str, mode: int) -> None:
-    os.chmod(file, mode)  # noqa: PTH101 - this is a file descriptor
-
-
-def set_owner_and_mode(
-    file: int | str, replaced: os.stat_result | None, mode: int, dir_fd: int, name: str
-) -> None:
-    """Give `file` the owner, permissions and ACL of the file that it replaces: `name` in `dir_fd`.
-
-    `replaced` is the status of that file. If it is None, `file` gets `mode`, and the group of a setgid
-    directory.
-    """
-    if replaced is None:
-        parent = os.fstat(dir_fd)
-        if parent.st_mode & stat.S_ISGID:
-            os.chown(file, -1, parent.st_gid)
-        set_mode(file, mode & 0o777)
-        return
-    os.chown(file, replaced.st_uid, replaced.st_gid)
-    # Drop the set-user-ID and set-group-ID bits, because the content comes from another host.
-    set_mode(file, replaced.st_mode & 0o777)
-    copy_acl(f"/proc/self/fd/{dir_fd}/{name}", file)
 
 
 def mount_id(path: Path | int) -> int:

@@ -17,6 +17,7 @@ from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.encoding.file_blocks import next_data_block
 from dwcp_runtime.process.synced_file import sync_directory
 from dwcp_runtime.transport.receive import journal
+from dwcp_runtime.transport.receive.access import exposes, set_mode
 from dwcp_runtime.transport.receive.block_map import BATCH_BLOCKS, BlockMap
 from dwcp_runtime.transport.receive.journal import Journal, StageIdentity
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
@@ -26,6 +27,8 @@ STAGE_RETENTION_SECONDS: Final = 7 * 24 * 3600.0
 """How long a stage is kept for its sender: the maximum `--patience` of `dwcp send`. The `.done` journal of a
 published file is kept just as long, for a sender that missed FINISHED.
 """
+
+PRIVATE_MODE: Final = 0o600
 
 _STAGE_SUFFIXES: Final = ("part", "journal")
 """The files of a stage. A `.done` file is not one of them: it is the journal of a published file."""
@@ -50,6 +53,8 @@ class StageFiles:
     """Called with the number of blocks verified so far. An exception from it aborts the opening."""
     unchanged_root: bytes | None = None
     """The root of an earlier version of the file, if the sender reports that no block has changed since."""
+    part_mode: int = PRIVATE_MODE
+    """The permissions with which the partial file is created."""
 
     def new_map(self) -> BlockMap:
         return BlockMap(size=self.identity.size, block_size=self.identity.block_size)
@@ -75,9 +80,9 @@ class OpenedStage:
 
 
 @contextmanager
-def open_descriptor(path: Path, flags: int) -> Iterator[int]:
+def open_descriptor(path: Path, flags: int, mode: int = PRIVATE_MODE) -> Iterator[int]:
     """Open a file, and close it only if the `with` block raises. Otherwise the caller must close it."""
-    file = os.open(path, flags | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
+    file = os.open(path, flags | os.O_NOFOLLOW | os.O_CLOEXEC, mode)
     try:
         yield file
     except BaseException:
@@ -112,8 +117,12 @@ def open_part(stage: StageFiles) -> OpenedStage:
     with suppress(FileNotFoundError):
         # An attempt that was interrupted while publishing may have applied the sender's permission bits,
         # which may not allow writing.
-        stage.part.chmod(0o600)
-    with open_descriptor(stage.part, os.O_RDWR | os.O_CREAT | (0 if resumed else os.O_TRUNC)) as file:
+        mode = set_mode(str(stage.part), stage.part_mode)
+        if mode != stage.part_mode and (not resumed or exposes(mode, stage.part_mode)):
+            # The file system refuses chmod, so only a new file can get the right mode.
+            stage.part.unlink()
+    flags = os.O_RDWR | os.O_CREAT | (0 if resumed else os.O_TRUNC)
+    with open_descriptor(stage.part, flags, stage.part_mode) as file:
         if not stage.has_unknown_size:
             os.ftruncate(file, stage.identity.size)
         if stage.is_synced and not resumed:

@@ -194,17 +194,19 @@ class Staging:
                 target.check_mount(base.parent)
             with ExitStack() as cleanup:
                 journal_path = base.with_suffix(".journal")
+                stage_journal = Journal(journal_path, request.name)
+                cleanup.callback(stage_journal.close)
                 files = StageFiles(
                     identity=_identity(request, store_flags),
                     part=base.with_suffix(".part"),
-                    journal=Journal(journal_path, request.name),
+                    journal=stage_journal,
                     has_unknown_size=StoreFlags.UNKNOWN_SIZE in store_flags,
                     is_synced=not isinstance(request, Unpack),
                     is_preallocated=StoreFlags.PREALLOCATE in store_flags and handler is None,
                     on_progress=on_progress,
                     unchanged_root=changes.root if changes and not changes.runs else None,
+                    part_mode=target.part_mode(request.mode, journal_path),
                 )
-                cleanup.callback(files.journal.close)
                 if handler is not None:
                     # An ordinary file keeps its partial data, so that it resumes once there is space.
                     cleanup.push(partial(_remove_if_no_space, files))
@@ -213,8 +215,8 @@ class Staging:
                 opened = target.open(files)
                 cleanup.callback(os.close, opened.file)
                 if not opened.published and not target.in_place:
-                    # Fail now if the owner cannot be preserved, rather than after the whole file has arrived.
-                    target.preserve_owner(opened.file)
+                    # Fail now rather than after the whole file has arrived.
+                    target.check_access(opened.file, request.mode)
                 if files.is_preallocated and request.size and not (opened.published or target.is_device):
                     os.posix_fallocate(opened.file, 0, request.size)
                 staging = cls(request, target, files, opened, changes)

@@ -23,16 +23,17 @@ from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport import path_confinement
 from dwcp_runtime.transport.file_version import Origin
+from dwcp_runtime.transport.receive import access
 from dwcp_runtime.transport.receive.file_system import (
     mount_id,
     open_directory,
     process_umask,
-    set_owner_and_mode,
 )
 from dwcp_runtime.transport.receive.journal import Journal
 from dwcp_runtime.transport.receive.remover import rename_into_place
 from dwcp_runtime.transport.receive.replace_guard import RENAME_LOCK, ReplaceGuard
 from dwcp_runtime.transport.receive.resume import (
+    PRIVATE_MODE,
     OpenedStage,
     StageFiles,
     open_device,
@@ -118,10 +119,8 @@ class TargetFile:
         ):
             raise self._bad_name_error("a symlink in the path points to the receiver's internal files")
 
-        try:
+        with self._refusing():
             path_confinement.check_keeps_backup(self._directory, resolved)
-        except path_confinement.PathRefusedError as error:
-            raise self._bad_name_error(str(error)) from None
         return resolved
 
     @property
@@ -159,18 +158,35 @@ class TargetFile:
                 "receiver for that mount and send to it"
             )
 
-    def preserve_owner(self, file: int) -> None:
-        """Give `file` the owner of the regular file that it will replace, if there is one."""
-        with suppress(FileNotFoundError):
-            old = self.path.lstat()
-            try:
-                os.fchown(file, old.st_uid, old.st_gid)
-            except PermissionError:
-                raise self._bad_name_error(
-                    f"the existing file belongs to user {old.st_uid} and group {old.st_gid}, and the "
-                    "receiver is not permitted to preserve that ownership; run the receiver as root or as "
-                    "that user, or remove the file"
-                ) from None
+    def part_mode(self, mode: int, journal: Path) -> int:
+        """Return the permissions for the partial file, whose journal is at `journal`.
+
+        It is private, unless the file system refuses to change its mode later. Its directory is private in
+        any case.
+        """
+        if access.is_permitted(journal.chmod, PRIVATE_MODE):
+            return PRIVATE_MODE
+        return access.requested_mode(_status(self.path), mode & ~process_umask()) | PRIVATE_MODE
+
+    def check_access(self, file: int, mode: int) -> None:
+        """Give the partial `file` the owner of any file that it will replace, and check its permissions.
+
+        Raises:
+            DwcpError: `bad-name` if the owner cannot be preserved, or a refused chmod would expose the file.
+        """
+        replaced = _status(self.path)
+        with self._refusing():
+            if replaced is not None:
+                access.set_owner(file, replaced)
+            requested = access.requested_mode(replaced, mode & ~process_umask())
+            access.check_not_exposed(access.set_mode(file, PRIVATE_MODE), requested)
+
+    @contextmanager
+    def _refusing(self) -> Iterator[None]:
+        try:
+            yield
+        except path_confinement.PathRefusedError as error:
+            raise self._bad_name_error(str(error)) from None
 
     def open(self, stage: StageFiles) -> OpenedStage:
         """Open the file that receives the blocks: a device, the destination, or the stage's partial file."""
@@ -269,13 +285,18 @@ class TargetFile:
         with suppress(FileNotFoundError):
             existing = os.stat(name, dir_fd=dir_fd, follow_symlinks=False)
             self._check_file_type(stat.S_IFMT(existing.st_mode), write_devices=False)
-            self.preserve_owner(file)
-        set_owner_and_mode(file, existing, mode & ~process_umask(), dir_fd, name)
+        with self._refusing():
+            access.set_owner_and_mode(file, existing, mode & ~process_umask(), dir_fd, name)
+
+
+def _status(path: Path) -> os.stat_result | None:
+    try:
+        return path.lstat()
+    except FileNotFoundError:
+        return None
 
 
 def _file_type(path: Path) -> int | None:
     """Return a constant such as `stat.S_IFREG`, or None if the file does not exist."""
-    try:
-        return stat.S_IFMT(path.lstat().st_mode)
-    except FileNotFoundError:
-        return None
+    status = _status(path)
+    return None if status is None else stat.S_IFMT(status.st_mode)

@@ -17,22 +17,23 @@ from typing import Final
 from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, digest
 from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.encoding.file_blocks import file_root, read_into
-from dwcp_runtime.transport import bundle, extended_attributes, removal
+from dwcp_runtime.transport import bundle, extended_attributes, removal, spelling
 from dwcp_runtime.transport.bundle import BundleFlags, ContentMode, Entry, substitute_name
 from dwcp_runtime.transport.path_confinement import PathRefusedError, Place, check_keeps_backup
+from dwcp_runtime.transport.receive.access import is_permitted, requested_mode, set_mode, set_owner_and_mode
 from dwcp_runtime.transport.receive.attributes import AttributeSetter
 from dwcp_runtime.transport.receive.bundle_paths import BundlePaths
+from dwcp_runtime.transport.receive.confirmed_names import ConfirmedNames
 from dwcp_runtime.transport.receive.directory_comparison import DirectoryComparer
 from dwcp_runtime.transport.receive.file_system import (
     process_umask,
-    set_mode,
-    set_owner_and_mode,
     sync_file_system,
     write_sparse,
 )
 from dwcp_runtime.transport.receive.journal import Journal
 from dwcp_runtime.transport.receive.remover import list_names, remove_single, rename_into_place
-from dwcp_runtime.transport.receive.resume import OpenedStage, StageFiles, open_part
+from dwcp_runtime.transport.receive.resume import PRIVATE_MODE, OpenedStage, StageFiles, open_part
+from dwcp_runtime.transport.receive.stored_names import stored_names, unlisted_names
 from dwcp_runtime.transport.receive.target_file import FILE_TYPE_NAMES, TargetFile
 from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.transport.wire.limits import MAX_DETAIL
@@ -92,14 +93,22 @@ class BundleTarget(TargetFile):
         """Directories that were not created, by name. The value is True if only the dry run prevented
         that.
         """
+        self._lookups: dict[bytes, dict[int, Place]] = {}
+        """For each directory, the names to look up in it by entry index."""
+        self._confirmed_names = ConfirmedNames(stage_dir.parent)
+        self._accepted: dict[bytes, list[bytes]] | None = None
+        """For each directory, the entries that were not refused. None unless `ConfirmedNames` needs them."""
         self._reported_changes: set[int] = set()
         self._changed = False
 
     def check_mount(self, stage_dir: Path) -> None:
         """Do nothing: each file's directory is checked when the file is unpacked."""
 
-    def preserve_owner(self, file: int) -> None:
-        """Do nothing: each file has its own owner."""
+    def check_access(self, file: int, mode: int) -> None:
+        """Do nothing: each file has its own owner and mode."""
+
+    def part_mode(self, mode: int, journal: Path) -> int:
+        return PRIVATE_MODE
 
     def open(self, stage: StageFiles) -> OpenedStage:
         """Open the partial file.
@@ -124,12 +133,18 @@ class BundleTarget(TargetFile):
         self._archive = BundleFlags.ARCHIVE in self._head
         self._is_extended = BundleFlags.EXTENDED in self._head
         self._dry = self._paths.is_read_only = BundleFlags.DRY_RUN in self._head
+        if not self._dry and self._confirmed_names.is_recording:
+            self._accepted = {}
         shutil.rmtree(self._stage_dir, ignore_errors=True)
         self._stage_dir.mkdir(mode=0o700)
         self._stage_dir_fd = os.open(self._stage_dir, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
             for index, (entry, content) in enumerate(entries):
                 self._try_entry(index, self._unpack_entry, entry, content)
+            for lookups in self._lookups.values():
+                self._look_up(lookups)
+            if self._accepted:
+                self._record_other_spellings(self._accepted)
             if self._staged:
                 sync_file_system(self._stage_dir)
             for index, parts in self._staged:
@@ -145,8 +160,10 @@ class BundleTarget(TargetFile):
                 # The sender relies on the existing files, which another bundle may have renamed into place
                 # just now. The file system's journal is ordered, so syncing one more change makes all earlier
                 # ones durable.
-                os.utime(self._stage_dir_fd)
-                os.fsync(self._stage_dir_fd)
+                if is_permitted(os.utime, self._stage_dir_fd):
+                    os.fsync(self._stage_dir_fd)
+                else:
+                    sync_file_system(self.path)
         finally:
             self._paths.close()
             os.close(self._stage_dir_fd)
@@ -166,6 +183,10 @@ class BundleTarget(TargetFile):
             self._add_outcome(index, Outcome.REFUSED, str(error))
 
     def _unpack_entry(self, index: int, entry: Entry, content: memoryview) -> None:
+        if self._dry and spelling.is_lookup(entry):
+            directory = entry.name.rpartition(b"/")[0]
+            self._lookups.setdefault(directory, {})[index] = self._paths.resolve(entry.name)
+            return
         if self._absent_directories and self._handle_absent_parent(index, entry):
             return
         if not entry.is_directory:
@@ -175,6 +196,39 @@ class BundleTarget(TargetFile):
             self._directories.append((index, entry))
         elif (result := self._comparer.compare(entry)) is not None:
             self._add_outcome(index, *result)
+        # A directory with neither flag was named on the command line, so a mirror does not remove it.
+        if self._accepted is not None and (not entry.is_directory or entry.replaces or entry.keeps_links):
+            self._accepted.setdefault(entry.name.rpartition(b"/")[0], []).append(entry.name)
+
+    def _look_up(self, lookups: dict[int, Place]) -> None:
+        """Report the entry that each of these names refers to. They are all in one directory."""
+        try:
+            parent = self._paths.parent(next(iter(lookups.values())))
+            stored = stored_names(parent, [parts[-1] for parts in lookups.values()], self._stage_dir)
+        except (FileNotFoundError, NotADirectoryError):
+            stored = {}
+        except (OSError, PathRefusedError):
+            stored = dict.fromkeys(parts[-1] for parts in lookups.values())
+        for index, parts in lookups.items():
+            if parts[-1] not in stored:
+                self._add_outcome(index, Outcome.CHANGED, NEW)
+            elif (name := stored[parts[-1]]) is None:
+                self._add_outcome(index, Outcome.SAME_SIZE, spelling.UNIDENTIFIED)
+            else:
+                self._add_outcome(index, Outcome.SAME_SIZE, spelling.name_digest(name))
+
+    def _record_other_spellings(self, accepted: dict[bytes, list[bytes]]) -> None:
+        """Record the accepted names whose entries the file system lists under another spelling."""
+        for directory, names in accepted.items():
+            try:
+                parent = self._paths.parent(self._paths.resolve(names[0]))
+                unlisted = unlisted_names(parent, [os.fsdecode(name.rpartition(b"/")[2]) for name in names])
+            except (PermissionError, NotADirectoryError, PathRefusedError):
+                # A mirror cannot list this directory either, so it removes nothing from it.
+                continue
+            if unlisted:
+                self._confirmed_names.add(os.fsdecode(directory), unlisted)
+                self._changed = True
 
     def _rename_into_place(self, index: int, parts: Place) -> None:
         check_keeps_backup(self.path, parts)
@@ -197,10 +251,9 @@ class BundleTarget(TargetFile):
             self._add_outcome(index, Outcome.CHANGED, change)
 
     def _apply_attributes(self, index: int, file: int | str, entry: Entry, *, is_new: bool = False) -> None:
-        lost = self._attributes.apply(file, entry, extended=self._is_extended, is_new=is_new)
-        if lost:
-            names = ", ".join(lost)
-            self._add_outcome(index, Outcome.REFUSED, f"stored without {names}: see `dwcp receive --super`")
+        problems = self._attributes.apply(file, entry, extended=self._is_extended, is_new=is_new)
+        if problems:
+            self._add_outcome(index, Outcome.REFUSED, "; ".join(problems))
 
     def _report_lost_attributes(self, index: int, entry: Entry) -> None:
         if lost := self._attributes.loss_warning(entry):
@@ -236,7 +289,7 @@ class BundleTarget(TargetFile):
             parts = self._paths.follow_links(parts)
             existing = self._paths.lstat(parts)
         if existing is None or not stat.S_ISDIR(existing.st_mode):
-            raise PathRefusedError("the name exists and is not a directory")
+            raise PathRefusedError(removal.NOT_A_DIRECTORY)
         if self._archive and parts and existing.st_mode & 0o700 != 0o700 and not self._dry:
             with self._paths.pin(parts) as file:
                 set_mode(f"/proc/self/fd/{file}", stat.S_IMODE(existing.st_mode) | 0o700)
@@ -279,7 +332,7 @@ class BundleTarget(TargetFile):
             os.rename(other[-1], self._staged_path(index), src_dir_fd=self._paths.parent(other))
             self._stage(index, parts, self._staged_path(index), entry, existing)
         elif entry.content is ContentMode.INLINE:
-            file = self._create_file(index, entry)
+            file = self._create_file(index, entry, existing)
             try:
                 if BundleFlags.PREALLOCATE in self._head and len(content):
                     os.posix_fallocate(file, 0, len(content))
@@ -292,10 +345,12 @@ class BundleTarget(TargetFile):
         else:
             self._compare(index, entry, parts, existing)
 
-    def _create_file(self, index: int, entry: Entry) -> int:
+    def _create_file(self, index: int, entry: Entry, replaced: os.stat_result | None) -> int:
         if self._archive:
             return self._attributes.create_file(str(index), self._stage_dir_fd, entry)
-        return os.open(str(index), _CREATE_FLAGS, 0o600, dir_fd=self._stage_dir_fd)
+        # Use the final mode, in case the file system refuses to change it. The stage directory is private.
+        mode = requested_mode(replaced, entry.mode & self._mask)
+        return os.open(str(index), _CREATE_FLAGS, mode, dir_fd=self._stage_dir_fd)
 
     def _link(self, index: int, entry: Entry, parts: Place) -> None:
         """Hard-link an existing file if it still matches the entry.

@@ -12,7 +12,7 @@ from typing import Final
 from blake3 import blake3
 
 from dwcp_runtime.process.memory_file import create_memory_file
-from dwcp_runtime.transport import bundle
+from dwcp_runtime.transport import bundle, removal, spelling
 from dwcp_runtime.transport.bundle import NO_FLAGS, BundleFlags, ContentMode, Entry
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.send.changes import Change, ChangeLog
@@ -24,6 +24,7 @@ from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import NONE, Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, UnsupportedByPeerError
 from dwcp_runtime.transport.wire.frames import NO_STORE_FLAGS, Outcome, StoreFlags
+from dwcp_runtime.transport.wire.limits import MAX_BUNDLED
 
 SMALL_BUNDLE_BYTES: Final = 1 << 20
 """A bundle of up to this size is sent on the control connection, because opening a data connection would take
@@ -124,6 +125,42 @@ class BundleSender:
         plain = [(local.with_entry(local.entry.without_tree_features()), content) for local, content in items]
         return await self._send_as(plain, NO_FLAGS, needs=NONE, carries_content=carries_content)
 
+    async def preview(self, entries: Sequence[Entry]) -> dict[int, tuple[Outcome, bytes]] | None:
+        """Return the outcome and detail by index for entries that differ at the receiver.
+
+        Nothing is changed or recorded. Return None if the receiver does not support dry runs.
+        """
+        outcomes: dict[int, tuple[Outcome, bytes]] = {}
+        flags = BundleFlags.DRY_RUN | BundleFlags.REPORT_CHANGES
+        for first in range(0, len(entries), MAX_BUNDLED):
+            chunk = [(entry, b"") for entry in entries[first : first + MAX_BUNDLED]]
+            try:
+                results = await self._exchange(chunk, flags, needs=Capability.TREES, carries_content=False)
+            except UnsupportedByPeerError:
+                return None
+            outcomes |= {first + index: (outcome, detail) for index, outcome, detail in results}
+        return outcomes
+
+    async def look_up(self, names: Sequence[str]) -> dict[str, bytes]:
+        """Return the names that exist at the receiver, each with the `spelling.name_digest` of its entry.
+
+        A name gets `spelling.UNIDENTIFIED` or `spelling.REFUSED` instead if the receiver does not identify
+        its entry.
+        """
+        outcomes = await self.preview([spelling.lookup_entry(os.fsencode(name)) for name in names])
+        if outcomes is None:
+            return dict.fromkeys(names, spelling.REFUSED)
+        found: dict[str, bytes] = {}
+        for index, name in enumerate(names):
+            outcome, detail = outcomes.get(index, (None, b""))
+            if outcome is Outcome.SAME_SIZE:
+                found[name] = detail
+            elif outcome is Outcome.REFUSED and detail != removal.NOT_A_DIRECTORY.encode():
+                found[name] = spelling.REFUSED
+            elif (outcome, detail) != (Outcome.CHANGED, b"new"):
+                found[name] = spelling.UNIDENTIFIED
+        return found
+
     async def link(self, files: Sequence[LocalEntry]) -> list[int]:
         """Have the receiver create hard links to files that it already has.
 
@@ -156,11 +193,34 @@ class BundleSender:
         carries_content: bool,
         context_count: int = 0,
     ) -> EntryOutcomes:
+        entries = [(local.entry, content) for local, content in items]
+        outcomes = await self._exchange(entries, flags, needs=needs, carries_content=carries_content)
+        for index, outcome, detail in outcomes:
+            local = items[index][0]
+            if outcome is Outcome.CHANGED and index >= context_count:
+                self.record_change(
+                    local.entry.name, Change.ATTRIBUTES if detail == b"attributes" else Change.NEW
+                )
+                if detail == b"instead":
+                    self.changes.removed.add(local.entry.name)
+            if outcome is Outcome.REFUSED:
+                text = detail.decode("utf-8", "replace")
+                self.skip(local.path, "".join(c if c.isprintable() else "?" for c in text))
+        return outcomes
+
+    async def _exchange(
+        self,
+        entries: Sequence[tuple[Entry, bytes]],
+        flags: BundleFlags,
+        *,
+        needs: Capability,
+        carries_content: bool,
+    ) -> EntryOutcomes:
+        """Send one bundle of entries and their contents, and return the receiver's results."""
         if self._listing.archive:
             flags |= BundleFlags.ARCHIVE
         if StoreFlags.PREALLOCATE in self._request.store_flags:
             flags |= BundleFlags.PREALLOCATE
-        entries = [(local.entry, content) for local, content in items]
         # The stage is named after its bundle, so a retry finds it and other bundles use other stages.
         names_digest = blake3(b"\0".join([entry.name for entry, _ in entries])).hexdigest(length=4)
         with _bundle_file(entries, flags) as path:
@@ -182,24 +242,9 @@ class BundleSender:
         self._supports_reuse &= sender.can_reuse_connection
         if sender.error is not None:
             raise sender.error
-        outcomes: EntryOutcomes = []
-        for index, outcome, detail in sender.outcomes:
-            if index >= len(items):
-                raise DwcpError(
-                    ErrorCode.MALFORMED, "the receiver reported results for files that were not sent"
-                )
-            local = items[index][0]
-            if outcome is Outcome.CHANGED and index >= context_count:
-                self.record_change(
-                    local.entry.name, Change.ATTRIBUTES if detail == b"attributes" else Change.NEW
-                )
-                if detail == b"instead":
-                    self.changes.removed.add(local.entry.name)
-            if outcome is Outcome.REFUSED:
-                text = detail.decode("utf-8", "replace")
-                self.skip(local.path, "".join(c if c.isprintable() else "?" for c in text))
-            outcomes.append((index, outcome, detail))
-        return outcomes
+        if any(index >= len(entries) for index, _, _ in sender.outcomes):
+            raise DwcpError(ErrorCode.MALFORMED, "the receiver reported results for files that were not sent")
+        return sender.outcomes
 
     def record_change(self, name: bytes, change: Change) -> None:
         if self._list_changes:

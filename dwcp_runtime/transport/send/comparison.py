@@ -9,15 +9,16 @@ import asyncio
 import os
 import stat
 from collections.abc import Iterator, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from dwcp_runtime.transport import directory_digest
-from dwcp_runtime.transport.bundle import LARGE_BYTES, NO_TIME, BundleFlags
+from dwcp_runtime.transport.bundle import LARGE_BYTES, NO_FLAGS, NO_TIME, BundleFlags
 from dwcp_runtime.transport.directory_digest import MAX_MEMBERS_PER_QUERY
 from dwcp_runtime.transport.send.bundle_sender import BundleSender
 from dwcp_runtime.transport.send.combined_progress import CombinedProgress
 from dwcp_runtime.transport.send.file_content import content_digest
-from dwcp_runtime.transport.send.listing import Batch, Listing, LocalDirectory, LocalEntry, colliding_names
+from dwcp_runtime.transport.send.listing import Batch, Listing, LocalDirectory, LocalEntry
+from dwcp_runtime.transport.spelling import REFUSED, UNIDENTIFIED, colliding_names
 from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.transport.wire.limits import MAX_BUNDLED
 
@@ -33,6 +34,13 @@ trips.
 
 MEMBER_QUERIES_PER_BUNDLE: Final = 1024
 """The number of member queries in one bundle. Each takes up to 8 KiB."""
+
+
+class Collision(NamedTuple):
+    """Two local entries whose names refer to the same entry at the receiver."""
+
+    lost: LocalEntry
+    kept: LocalEntry
 
 
 class Comparison:
@@ -70,7 +78,12 @@ class Comparison:
         listing = self._listing
         if not listing.archive or self._checksum or listing.files < MIN_FILES_FOR_DIRECTORY_DIGESTS:
             return []
-        queried = [each for each in batch.directories if not (each.parent and each.parent.is_absent)]
+        # The members of a directory that may collide are checked individually, as another may overwrite them.
+        queried = [
+            each
+            for each in batch.directories
+            if not (each.may_collide or (each.parent and each.parent.is_absent))
+        ]
         for first in range(0, len(queried), MAX_BUNDLED):
             chunk = queried[first : first + MAX_BUNDLED]
             outcomes = await self._bundles.query(
@@ -202,12 +215,14 @@ class Comparison:
             first += len(chunk)
         return different
 
-    async def _contents_match(self, files: Sequence[LocalEntry]) -> list[bool | None]:
+    async def _contents_match(
+        self, files: Sequence[LocalEntry], flags: BundleFlags = NO_FLAGS
+    ) -> list[bool | None]:
         """Return for each file whether the receiver has the same content, or None if it refused the file."""
         queried = [each.with_entry(each.entry._replace(modified=NO_TIME)) for each in files]
         # Both sides read their files concurrently.
         outcomes, local_digests = await asyncio.gather(
-            self._bundles.query(queried), asyncio.to_thread(self._digests, files)
+            self._bundles.query(queried, flags), asyncio.to_thread(self._digests, files)
         )
         matches: list[bool | None] = [None] * len(files)
         for index, outcome, remote_digest in outcomes:
@@ -223,24 +238,46 @@ class Comparison:
         within = self._listing.served_root
         return [content_digest(each.path, each.entry.size, served_root=within) for each in files]
 
-    async def find_overwritten(self, files: Sequence[LocalEntry]) -> list[LocalEntry]:
-        """Return the files that another file overwrote.
+    async def find_collisions(self, entries: Sequence[LocalEntry]) -> list[Collision]:
+        """Return the sent entries that share their entry at the receiver with another one."""
+        # An entry is listed twice if it was sent again after a removal.
+        unique = list({each.entry.name: each for each in entries}.values())
+        groups = [
+            [unique[index] for index in group]
+            for group in colliding_names(each.entry.name for each in unique)
+        ]
+        members = [each for group in groups for each in group]
+        found = await self._bundles.look_up([os.fsdecode(each.entry.name) for each in members])
+        intact = await self._find_intact(members)
+        collisions: list[Collision] = []
+        for group in groups:
+            # If no entry in the group is intact, the receiver is an older version that did not compare them.
+            kept = next((each for each in group if intact.get(each.entry.name)), None)
+            # Identical files and merged directories are intact, so only a lookup shows that they collide.
+            owners: dict[tuple[bytes, bytes], LocalEntry] = {}
+            for each in sorted(group, key=lambda each: not intact.get(each.entry.name)):
+                stored = found.get(os.fsdecode(each.entry.name), UNIDENTIFIED)
+                owner = owners.setdefault((each.entry.name.rpartition(b"/")[0], stored), each)
+                if stored not in (UNIDENTIFIED, REFUSED) and owner is not each:
+                    collisions.append(Collision(each, owner))
+                elif kept is not None and intact.get(each.entry.name) is False:
+                    collisions.append(Collision(each, kept))
+        return collisions
 
-        This happens if the receiver's file system treats their names as equal.
-        """
-        groups = colliding_names([each.entry.name for each in files])
-        positions = [position for group in groups for position in group]
-        overwritten: list[LocalEntry] = []
-        for first in range(0, len(positions), MAX_BUNDLED):
-            chunk = positions[first : first + MAX_BUNDLED]
-            matches = dict(
-                zip(chunk, await self._contents_match([files[position] for position in chunk]), strict=True)
-            )
-            for group in groups:
-                # If no file in the group matches, the receiver is an older version that did not compare them.
-                if any(matches.get(position) for position in group):
-                    overwritten += [files[position] for position in group if matches.get(position) is False]
-        return overwritten
+    async def _find_intact(self, entries: Sequence[LocalEntry]) -> dict[bytes, bool | None]:
+        """Return for each name whether the receiver has the entry as it was sent, or None if unknown."""
+        others = [each.entry for each in entries if not each.entry.is_file]
+        intact: dict[bytes, bool | None] = {}
+        if (outcomes := await self._bundles.preview(others)) is not None:
+            for index, entry in enumerate(others):
+                intact[entry.name] = outcomes.get(index) in (None, (Outcome.CHANGED, b"attributes"))
+        files = [each for each in entries if each.entry.is_file]
+        for first in range(0, len(files), MAX_BUNDLED):
+            chunk = files[first : first + MAX_BUNDLED]
+            names = [each.entry.name for each in chunk]
+            # Use a dry run, so that the comparison does not replace an entry that has taken a file's place.
+            intact |= zip(names, await self._contents_match(chunk, BundleFlags.DRY_RUN), strict=True)
+        return intact
 
 
 def _split_by_size(files: Sequence[LocalEntry]) -> Iterator[list[LocalEntry]]:

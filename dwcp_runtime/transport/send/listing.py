@@ -7,8 +7,7 @@ from __future__ import annotations
 
 import os
 import stat
-import unicodedata
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -19,6 +18,7 @@ from dwcp_runtime.transport.bundle import LARGE_BYTES, ContentMode, Entry
 from dwcp_runtime.transport.directory_digest import MAX_MEMBERS_PER_QUERY, Member
 from dwcp_runtime.transport.path_confinement import PathRefusedError, resolve_within
 from dwcp_runtime.transport.send.filters import Filters
+from dwcp_runtime.transport.spelling import colliding_names
 from dwcp_runtime.transport.wire.limits import clamp_file_time
 
 BATCH_ENTRIES: Final = 8192
@@ -486,22 +486,3 @@ def _exists(source: SourcePath, filters: Filters) -> bool:
     return not source.filter_path or not filters.excludes(
         source.filter_path, is_directory=stat.S_ISDIR(status.st_mode)
     )
-
-
-def colliding_names(names: Iterable[bytes]) -> list[list[int]]:
-    """Return groups of indices of names that some file systems treat as equal.
-
-    Such names differ only in case or in Unicode normalization. Each group has at least two members.
-    """
-    folded = [name.lower() if name.isascii() else _casefolded(name) for name in names]
-    if len(set(folded)) == len(folded):
-        return []
-    groups: dict[bytes, list[int]] = defaultdict(list)
-    for index, name in enumerate(folded):
-        groups[name].append(index)
-    return [group for group in groups.values() if len(group) > 1]
-
-
-def _casefolded(name: bytes) -> bytes:
-    text = unicodedata.normalize("NFD", os.fsdecode(name)).casefold()
-    return os.fsencode(unicodedata.normalize("NFC", text))

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import stat
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
@@ -21,7 +22,7 @@ from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.lifetime import Lifetime
 from dwcp_runtime.transport.progress import Progress
 from dwcp_runtime.transport.query.client import QueryClient
-from dwcp_runtime.transport.removal import RemovalPlan, Tree, is_below
+from dwcp_runtime.transport.removal import RemovalPlan, Tree, is_below, member_name
 from dwcp_runtime.transport.send.batch_prefetcher import BatchPrefetcher
 from dwcp_runtime.transport.send.bundle_sender import BundleItem, BundleSender
 from dwcp_runtime.transport.send.changes import Change
@@ -41,10 +42,10 @@ from dwcp_runtime.transport.send.listing import (
     LocalEntry,
     SkippedEntry,
     SourcePath,
-    colliding_names,
 )
 from dwcp_runtime.transport.send.mirror import MirrorPlanner
 from dwcp_runtime.transport.send.request import SendRequest
+from dwcp_runtime.transport.spelling import colliding_names, collision_reason
 from dwcp_runtime.transport.wire.errors import (
     BundlesUnsupportedError,
     DwcpError,
@@ -122,7 +123,9 @@ class MultiFileSender:
         )
         self._comparison = Comparison(self._listing, self._bundles, self._progress, checksum=checksum)
         self._query_client = QueryClient(dial=dial, peer=request.peer, retry_timeout=request.retry_timeout)
-        self._mirror = MirrorPlanner(self._query_client, self._sources, filters, follows_symlinks=not archive)
+        self._mirror = MirrorPlanner(
+            self._query_client, self._bundles, self._sources, filters, follows_symlinks=not archive
+        )
         self._disk_lock = asyncio.Lock()
         self._removal = RemovalPlan()
         self._blocked: set[bytes] = set()
@@ -134,7 +137,10 @@ class MultiFileSender:
         self._sending: asyncio.Task[None] | None = None
         """The task that sends the latest bundle. The next bundle is read in the meantime."""
         self._colliding: list[LocalEntry] = []
-        """Files whose names could collide with others on some file systems."""
+        """Entries whose names could collide with others on some file systems."""
+        names = [os.fsencode(each.name) for each in self._sources]
+        self._colliding_names = {names[index] for group in colliding_names(names) for index in group}
+        """Names that belong in `_colliding`. A directory's own entry may come in a later batch."""
         self._one_by_one = False
         """Whether files are sent separately because the receiver does not support bundles."""
 
@@ -198,11 +204,8 @@ class MultiFileSender:
         if self._listing.is_empty and self.skipped:
             raise DwcpError(ErrorCode.IO, "nothing could be sent")
         if not self._dry_run:
-            for local in await self._comparison.find_overwritten(self._colliding):
-                self._bundles.skip(
-                    local.path,
-                    "the name collides with another file at the receiver, which ignores case or accents",
-                )
+            for lost, kept in await self._comparison.find_collisions(self._colliding):
+                self._bundles.skip(lost.path, collision_reason(kept.path))
 
     async def _send_all(self, sources: Iterable[SourcePath]) -> None:
         """Run the pipeline.
@@ -271,11 +274,28 @@ class MultiFileSender:
         if self._blocked:
             entries = [each for each in entries if not is_below(each.entry.name, self._blocked)]
         missing = await self._comparison.find_missing(entries)
-        self._colliding += _possibly_colliding([each for each in entries if each.entry.is_file])
+        self._remember_colliding(batch, entries)
         if linked := [] if self._dry_run else [each for each in missing if each[0].hard_link_to]:
             await self._send_contents([each for each in missing if not each[0].hard_link_to])
             missing = await self._link(linked)
         await self._send_contents(missing, batch.completed)
+
+    def _remember_colliding(self, batch: Batch, entries: Sequence[LocalEntry]) -> None:
+        """Remember the entries whose names could collide with others on some file systems."""
+        names = [each.entry.name for each in entries]
+        subdirectories = {
+            os.fsencode(member_name(directory.name, name))
+            for directory in batch.directories
+            for name, status, _ in directory.members
+            if stat.S_ISDIR(status.st_mode)
+        }
+        names += subdirectories.difference(names)
+        self._colliding_names.update(names[index] for group in colliding_names(names) for index in group)
+        self._colliding += [
+            each
+            for each in entries
+            if each.entry.name in self._colliding_names or (each.directory and each.directory.may_collide)
+        ]
 
     async def _send_contents(
         self, missing: Sequence[tuple[LocalEntry, bytes]], completed: Sequence[LocalDirectory] = ()
@@ -530,13 +550,3 @@ class MultiFileSender:
     def progress(self) -> Progress:
         combined = self._progress.snapshot(self._lifetime.elapsed)
         return replace(combined, **self._lifetime.progress_fields()) if self._lifetime.ended else combined
-
-
-def _possibly_colliding(files: Sequence[LocalEntry]) -> list[LocalEntry]:
-    """Return the files whose names could collide with others on some file systems."""
-    indices = {index for group in colliding_names(each.entry.name for each in files) for index in group}
-    return [
-        each
-        for index, each in enumerate(files)
-        if index in indices or (each.directory is not None and each.directory.may_collide)
-    ]
