@@ -13,7 +13,7 @@ from dwcp_runtime.transport.receive import access
 from dwcp_runtime.transport.send.conftest import make_sender, succeeded
 from tests.fakes import file_systems
 from tests.fakes.point_source import PointSource
-from tests.fakes.transfer_ends import image
+from tests.fakes.transfer_ends import random_bytes
 
 ON_BINDFS = [pytest.mark.slow, pytest.mark.needs("bindfs", "fusermount")]
 REFUSING = ("--chmod-deny", "--chown-deny", "--chgrp-deny")
@@ -47,9 +47,10 @@ def share(request, tmp_path, monkeypatch):
 def create(path, mode, size=10):
     path.parent.mkdir(parents=True, exist_ok=True)
     mask = os.umask(0)
-    os.close(os.open(path, os.O_CREAT, mode))
+    with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode), "wb") as file:
+        file.write(random_bytes(size))
     os.umask(mask)
-    return image(path, size)
+    return path
 
 
 def modes(directory):
