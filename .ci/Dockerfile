@@ -9,7 +9,9 @@ RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-
     conntrack containernetworking-plugins iproute2 ipset iptables kmod \
     buildah crun mmdebstrap netavark podman skopeo \
     busybox-static cpio e2fsprogs xfsprogs ovmf swtpm swtpm-tools \
+    guestfish libguestfs-xfs linux-image-amd64 \
     libvirt-clients libvirt-daemon-system qemu-block-extra qemu-system-x86 qemu-utils \
+    bindfs exfat-fuse exfatprogs fuse3 python3-fusepy \
     chromium openssh-client openssh-server postgresql redis-server rsync systemd
 
 COPY --from=mambaorg/micromamba:2.9.0 /bin/micromamba /usr/local/bin/micromamba

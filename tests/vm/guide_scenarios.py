@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 import subprocess
 from collections.abc import Mapping
 from pathlib import Path
@@ -10,8 +11,9 @@ from typing import Final
 
 from dwcp_runtime.vms.recovery_points import store_layout
 from tests import worker
-from tests.docs.doc_examples import activated_environment, examples
+from tests.docs.doc_examples import activated_environment, every_example, examples
 from tests.fakes.bit_rot import flip_bit
+from tests.harness.report import StepSkippedError
 from tests.vm.libvirt import Libvirt
 from tests.vm.site import Region, Site, count_at_boot, scenario
 
@@ -66,18 +68,21 @@ def _api(region: Region) -> dict[str, str]:
     return {"--api http://localhost:8080 --token-file token": " ".join(region.options)}
 
 
+def _require_guestfish() -> None:
+    if not shutil.which("guestfish"):
+        raise StepSkippedError("needs apt-get install guestfish libguestfs-xfs linux-image-amd64")
+
+
 def _restore_counter(site: Site, source: str, replacements: Mapping[str, str]) -> int:
     """Restore the guest's counter file, and return its last number."""
-    cleanup = _block(FILES, "losetup --detach")
-    # Detach the loop device also if a command fails.
-    script = f"{source}clean() {{\nset +e\n{cleanup}}}\ntrap clean EXIT\n{_block(FILES, 'losetup --find')}"
-    _run(site, script, {"etc/hostname": "count", **replacements})
-    assert not (_directory(site) / "guest").exists()
+    names = {"/dev/vg0/root": "/dev/sda", "etc/hostname": "count"}
+    _run(site, source + _block(FILES, "copy-out"), {**names, **replacements})
     return int((_directory(site) / "count").read_text().splitlines()[-1].split()[0])
 
 
 @scenario("guides: two replicas, a single-file restore, a failover past a damaged point, and a failback")
 def failback(site: Site) -> None:
+    _require_guestfish()
     recovery, (home, home_region) = site.start_region(), site.start_second_region()
     old, console = site.start_domain(site.create_images())
     old.virsh("autostart", site.name)
@@ -96,7 +101,7 @@ def failback(site: Site) -> None:
     (_directory(site) / "me").write_text(f"Authorization: Bearer {recovery.token}\n")
     api = {"http://localhost:8080": recovery.url, EXAMPLE_POINT: good}
     assert good in _run(site, _block(FILES, "Accept: text/plain"), api)
-    assert _restore_counter(site, _block(FILES, "qemu-img convert"), api) >= written
+    assert _restore_counter(site, _block(FILES, "sha256sum -c"), api) >= written
 
     _damage_own_block(store_layout.vm_directory(site.received_dir, site.name), damaged, other=good)
     new = site.libvirt("-recovery")
@@ -132,8 +137,49 @@ def _damage_own_block(vm: Path, point: str, *, other: str) -> None:
     flip_bit(vm / point / "vda.raw", offset)
 
 
+_LVM_DISK: Final = """\
+set-autosync false
+disk-create lvm.qcow2 qcow2 512M
+add lvm.qcow2 format:qcow2
+run
+part-init /dev/sda gpt
+part-add /dev/sda primary 2048 67583
+part-add /dev/sda primary 67584 -2048
+mkfs ext4 /dev/sda1
+pvcreate /dev/sda2
+vgcreate vg0 /dev/sda2
+lvcreate root vg0 400
+mkfs xfs /dev/vg0/root
+mount /dev/vg0/root /
+mkdir /etc
+write /etc/hostname restored-from-xfs
+sync
+"""
+"""A guestfish script. It leaves the XFS file system mounted, so its journal must be replayed."""
+
+
+@scenario("guides: a file is restored from XFS on LVM")
+def file_from_lvm(site: Site) -> None:
+    _require_guestfish()
+    region, directory = site.start_region(), _directory(site)
+    subprocess.run(["guestfish"], input=_LVM_DISK, text=True, cwd=directory, check=True, timeout=900)
+    host = site.libvirt()
+    host.start(site.guest, site.name, [directory / "lvm.qcow2"], paused=True)
+    point = site.protect(host)["point"]
+
+    (directory / "me").write_text(f"Authorization: Bearer {region.token}\n")
+    _run(site, _block(FILES, "sha256sum -c"), {"http://localhost:8080": region.url, EXAMPLE_POINT: point})
+    downloaded = (directory / "disk.qcow2").read_bytes()
+    (listing,) = (each for each in every_example(f"docs/guides/{FILES}") if "list-filesystems" in each.text)
+    assert (output := _run(site, listing.text, {})) == listing.shown, output
+    _run(site, _block(FILES, "copy-out"), {})
+    assert (directory / "hostname").read_text() == "restored-from-xfs"
+    assert (directory / "disk.qcow2").read_bytes() == downloaded
+
+
 @scenario("guides: a receiver's directory restored by tar passes a drill, yields a file, and fails over")
 def restored_directory(site: Site) -> None:
+    _require_guestfish()
     receiver = site.start_receiver()
     old, console = site.start_domain(site.create_images())
     written = console.count
@@ -145,7 +191,7 @@ def restored_directory(site: Site) -> None:
     _run(site, _block(SECOND, "tar --sparse") + _block(SECOND, "tar -xf"), paths)
 
     paths = {"/srv/copies": str(restored), EXAMPLE_POINT: point}
-    assert _restore_counter(site, _block(FILES, "cp --sparse"), paths) >= written
+    assert _restore_counter(site, _block(FILES, "qemu-img convert"), paths) >= written
 
     new = site.libvirt("-recovery")
     site.install_kernel(new)

@@ -94,6 +94,7 @@ class Libvirt:
         *,
         kernel_args: str = "",
         has_network: bool = False,
+        paused: bool = False,
     ) -> Console:
         """Define and start a domain.
 
@@ -103,7 +104,7 @@ class Libvirt:
         definition = self.directory / f"{name}.xml"
         definition.write_text(_domain_xml(guest, name, disks, console, kernel_args, has_network))
         self.virsh("define", str(definition))
-        self.virsh("start", name)
+        self.virsh("start", name, *(["--paused"] if paused else []))
         return Console(console)
 
 
