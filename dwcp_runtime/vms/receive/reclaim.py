@@ -6,6 +6,7 @@ policy, recovery points that are being downloaded and the latest good one all st
 
 from __future__ import annotations
 
+import logging
 import os
 import shutil
 import time
@@ -13,6 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from dwcp_runtime.process import logs
 from dwcp_runtime.transport.receive.resume import remove_stage
 from dwcp_runtime.transport.receive.staging import INCOMING, STAGED_NAME_XATTR
 from dwcp_runtime.transport.wire.errors import DwcpError
@@ -42,6 +44,8 @@ _ABORT_SECONDS: Final = 10.0
 _pruned_all_at: Final[dict[Path, float]] = {}
 _out_of_space_at: Final[dict[tuple[Path, str], float]] = {}
 """The monotonic time at which a sync last ran out of space, by replica store and VM."""
+
+_log = logs.logger("points")
 
 
 def is_space_short(store_dir: Path, vm: str) -> bool:
@@ -85,9 +89,12 @@ def recover_from_full_volume(store_dir: Path, vm: str, request: RetentionRequest
         _pruned_all_at[store_dir] = time.monotonic()
         handles = list_handles(store_dir)
     for handle in handles:
-        # Any error: one VM's unreadable data must not keep the store full for the others.
-        with suppress(Exception):
+        try:
             apply_retention(store_dir, handle, request if handle == vm else None)
+        except Exception as error:
+            # One VM's unreadable data must not keep the store full for the others.
+            cause = f"{type(error).__name__}: {error}"
+            logs.event(_log, "retention-failed", level=logging.WARNING, vm=handle, error=cause)
 
 
 def belongs_to_failed_sync(store_dir: Path, vm: str, *, started: float, is_complete: bool) -> bool:

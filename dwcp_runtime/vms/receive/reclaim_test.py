@@ -153,3 +153,10 @@ def test_later_transfers_belong_to_a_failed_sync_only_if_they_are_aborted_soon(
     }
     assert reclaim.belongs_to_failed_sync(store.directory, "web-1", **transfer) is expected
     assert not reclaim.belongs_to_failed_sync(store.directory, "neighbor", **transfer)
+
+
+def test_vm_that_cannot_be_pruned_is_logged(store, caplog):
+    lock = store.seal(vm="unlucky").with_name(".lock")
+    lock.mkdir()
+    recover_from_full_volume(store.directory, "web-1")
+    assert "retention-failed" in caplog.messages
