@@ -18,10 +18,15 @@ def capacity(directory: Path) -> dict[str, Any]:
 
 
 def retention(directory: Path, vm: StoredVm) -> dict[str, Any]:
-    """Null with reflinks, and for a stopped or failed-over VM, whose recovery points do not grow."""
+    """Null with reflinks, and for a stopped or failed-over VM, whose recovery points do not grow.
+
+    Also null while the space that the VM takes is unknown.
+    """
     newest = vm.newest
     is_growing = newest is not None and not newest.record.stopped and vm.expects_new_points
-    cost = retention_cost(directory, vm.points) if is_growing else None
+    cost = None
+    if is_growing and not vm.older.unchecked:
+        cost = retention_cost(directory, vm.points, vm.older)
     if cost is None:
         return {"retention": None}
     return {"retention": asdict(cost) | {"required_bytes": cost.required_bytes, "fits": cost.fits}}

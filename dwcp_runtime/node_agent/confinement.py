@@ -12,7 +12,7 @@ from typing import Any, Final, TypeVar
 from dwcp_runtime.process import logs
 from dwcp_runtime.vms.recovery_points import limits, stored_vms, vm_metadata
 from dwcp_runtime.vms.recovery_points.failover_state import FailoverLineage
-from dwcp_runtime.vms.recovery_points.store_layout import unreadable_points, vm_directory
+from dwcp_runtime.vms.recovery_points.store_layout import explain_unreadable, vm_directory
 from dwcp_runtime.vms.recovery_points.stored_vms import StoredVm
 
 VOLUME_ADVICE: Final = "check the replica store's volume, and retry"
@@ -25,14 +25,21 @@ _log = logs.logger("points")
 
 
 def confined(
-    directory: Path, vm: str, view: Callable[[StoredVm], _T], fallback: Callable[[StoredVm, str], _T]
+    directory: Path,
+    vm: str,
+    view: Callable[[StoredVm], _T],
+    fallback: Callable[[StoredVm, str], _T],
+    *,
+    all_points: bool = False,
 ) -> _T | None:
     """Return `view` of the stored VM, or None if there is no such VM.
 
     If loading the VM or `view` fails, return `fallback` of a VM without recovery points and the problem.
+    Only the latest recovery points are read, unless `all_points` is set.
     """
+    load = stored_vms.find_vm if all_points else stored_vms.summarize_vm
     try:
-        stored_vm = stored_vms.find_vm(directory, vm)
+        stored_vm = load(directory, vm)
         return None if stored_vm is None else view(stored_vm)
     except Exception as error:
         # Any error counts: the data came from a host, possibly through a release that checked less.
@@ -43,7 +50,9 @@ def confined(
     return fallback(empty, problem)
 
 
-def entry(directory: Path, vm: str, describe: Callable[[StoredVm], dict[str, Any]]) -> dict[str, Any] | None:
+def entry(
+    directory: Path, vm: str, describe: Callable[[StoredVm], dict[str, Any]], *, all_points: bool = False
+) -> dict[str, Any] | None:
     """Return the VM's entry in a response, with the field `problem`. None if there is no such VM.
 
     The problem is repeated in `why`, which is what older clients show.
@@ -57,7 +66,7 @@ def entry(directory: Path, vm: str, describe: Callable[[StoredVm], dict[str, Any
     def fallback(empty: StoredVm, problem: str) -> dict[str, Any]:
         return describe(empty) | {"why": problem, "problem": problem}
 
-    return confined(directory, vm, view, fallback)
+    return confined(directory, vm, view, fallback, all_points=all_points)
 
 
 def is_volume_error(error: Exception) -> bool:
@@ -90,7 +99,7 @@ def _record_problem(directory: Path, stored_vm: StoredVm) -> str | None:
             f"recovery points of VM {stored_vm.vm!r} are stored under another name; restore the file, or "
             "delete this VM when you no longer need its recovery points"
         )
-    first = next(unreadable_points(directory, stored_vm.vm, readable=stored_vm.points), None)
+    first = next(explain_unreadable(stored_vm.unreadable), None)
     if first is not None:
         path, cause = first
         return (

@@ -56,6 +56,9 @@ def recovery_point_samples(
     overdue_after = OVERDUE_AFTER_INTERVALS * scrub_interval.total_seconds()
     return {
         contract.VM_RECOVERY_POINTS: [((each.vm,), each.usable_points) for each in vms],
+        contract.VM_MISSING_REASON: [
+            ((each.vm, each.failure), 1) for each in vms if each.failure is not None
+        ],
         contract.VM_RECOVERY_POINT_TIME: [
             ((each.vm,), each.newest) for each in vms if each.newest is not None
         ],

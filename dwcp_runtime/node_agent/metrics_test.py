@@ -34,7 +34,7 @@ def collect_samples():
         VmMetrics(
             vm="web 1", usable_points=3, newest=1e9, due=2e9, damaged=2, verified=9e8, unverified_since=9e8
         ),
-        VmMetrics(vm="new", usable_points=0, newest=None, due=None),
+        VmMetrics(vm="new", usable_points=0, newest=None, due=None, failure="no space"),
     ]
     all_samples = {**transfer_samples(stats), **recovery_point_samples(vms, timedelta(seconds=100))}
     for metric, samples in all_samples.items():
@@ -56,6 +56,7 @@ def test_transfer_metrics_are_labeled_with_peer_region():
 def test_vm_metrics_report_point_count_newest_time_and_due_time():
     samples = collect_samples()
     assert samples[contract.VM_RECOVERY_POINTS.name] == {("web 1",): 3, ("new",): 0}
+    assert samples[contract.VM_MISSING_REASON.name] == {("new", "no space"): 1}
     assert samples[contract.VM_RECOVERY_POINT_TIME.name] == {("web 1",): 1e9}
     assert samples[contract.VM_RECOVERY_POINT_DUE.name] == {("web 1",): 2e9}
 

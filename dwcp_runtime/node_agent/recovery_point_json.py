@@ -11,12 +11,12 @@ from charts_py.contract.settings.dwcp import Recovery
 from dwcp_runtime.vms.integrity.verification import cached_sha256
 from dwcp_runtime.vms.recovery_points import drill_result
 from dwcp_runtime.vms.recovery_points.failover_state import FailoverRecord
-from dwcp_runtime.vms.recovery_points.lag_reason import SyncProgress, explain_lag
+from dwcp_runtime.vms.recovery_points.lag_reason import SyncProgress, explain_lag, unusable_after
 from dwcp_runtime.vms.recovery_points.limits import MAX_STATE_FILES
 from dwcp_runtime.vms.recovery_points.replacement import Replacement
 from dwcp_runtime.vms.recovery_points.scrub_state import verified_at
 from dwcp_runtime.vms.recovery_points.start_order import start_group_number
-from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, unreadable_points
+from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, explain_unreadable
 from dwcp_runtime.vms.recovery_points.stored_vms import StoredVm
 from dwcp_runtime.vms.recovery_points.vm_config import excluded_disks
 
@@ -31,7 +31,6 @@ def describe_vm(
     newest, metadata = vm.newest, vm.metadata
     lag = explain_lag(vm, progress, now) if replacement is None else str(replacement)
     reasons = [message for message in (lag, duplicate_warning) if message]
-    intact = {each.path.name for each in vm.points if not each.damage()}
     return {
         "name": vm.vm,
         "called": _name_on_host(vm),
@@ -42,14 +41,17 @@ def describe_vm(
         "why": "; ".join(reasons) or None,
         "superseded_by": None if replacement is None else replacement.handle,
         "takeover": None if vm.failover is None else describe_failover(vm.failover),
-        "complete": sum(not each.diverged and each.path.name in intact for each in vm.points),
-        "late": sum(each.diverged and each.path.name in intact for each in vm.points),
-        "damaged_points": sum(each.path.name not in intact and each.is_damaged for each in vm.points),
+        "complete": vm.count_usable(diverged=False),
+        "late": vm.count_usable(diverged=True),
+        "damaged_points": vm.count_damaged(),
+        "unchecked_points": vm.unchecked_count,
         "verified": _isoformat(vm.verified_at(now)),
     }
 
 
-def describe_boot_order(vm: StoredVm, settings: Recovery, now: datetime) -> dict[str, Any]:
+def describe_boot_order(
+    vm: StoredVm, progress: SyncProgress | None, settings: Recovery, now: datetime
+) -> dict[str, Any]:
     """Describe a VM's position in the boot order of a failover of all VMs."""
     newest, metadata, failover = vm.newest, vm.metadata, vm.failover
     # The VM's names in the replica store and on its host.
@@ -61,7 +63,8 @@ def describe_boot_order(vm: StoredVm, settings: Recovery, now: datetime) -> dict
         "uuid": None if metadata is None else metadata.uuid,
         "point": None if newest is None else newest.path.name,
         "age": None if newest is None else _age(newest, now),
-        "why": explain_lag(vm, None, now),
+        "is_latest": newest is not None and not unusable_after(vm, newest) and not vm.unreadable,
+        "why": explain_lag(vm, progress, now),
         "takeover": None if failover is None else {**describe_failover(failover), "start": failover.start},
     }
 
@@ -78,10 +81,10 @@ def _age(newest: StoredPoint, now: datetime) -> float:
     return round((now - newest.record.instant).total_seconds(), 1)
 
 
-def describe_points(directory: Path, vm: StoredVm, now: datetime) -> dict[str, Any]:
+def describe_points(vm: StoredVm, now: datetime) -> dict[str, Any]:
     """Describe the usable recovery points, and the damage of the others."""
     damage = {each.path.name: each.damage() for each in vm.points}
-    unreadable = unreadable_points(directory, vm.vm, readable=vm.points)
+    unreadable = explain_unreadable(vm.unreadable)
     damaged = {path.name: f"its metadata cannot be read: {cause}" for path, cause in unreadable}
     damaged |= {name: "; ".join(map(": ".join, each.items())) for name, each in damage.items() if each}
     return {

@@ -37,12 +37,21 @@ from dwcp_runtime.process import logs
 from dwcp_runtime.process.http_error import HttpError, bad_request, conflict, not_found
 from dwcp_runtime.transport.progress import Progress
 from dwcp_runtime.vms.integrity.salvage import find_bad_ranges
-from dwcp_runtime.vms.recovery_points import drill_result, reserve, state_files, stored_vms, vm_metadata
+from dwcp_runtime.vms.recovery_points import (
+    drill_result,
+    pending_vms,
+    reserve,
+    state_files,
+    stored_vms,
+    vm_metadata,
+)
 from dwcp_runtime.vms.recovery_points import record as records
 from dwcp_runtime.vms.recovery_points.identity import MetadataByHandle
 from dwcp_runtime.vms.recovery_points.lag_reason import SyncProgress, explain_duplicate
+from dwcp_runtime.vms.recovery_points.pending_vms import ListedVm
 from dwcp_runtime.vms.recovery_points.record import Disk, PointsError
 from dwcp_runtime.vms.recovery_points.replacement import find_replacement
+from dwcp_runtime.vms.recovery_points.request_priority import serving_request
 from dwcp_runtime.vms.recovery_points.seal import mark_in_use
 from dwcp_runtime.vms.recovery_points.store_layout import (
     INACCESSIBLE,
@@ -51,7 +60,6 @@ from dwcp_runtime.vms.recovery_points.store_layout import (
     THIN_SUFFIX,
     StoredPoint,
     disk_file,
-    list_handles,
     thin_disk_etag,
     thin_file,
     vm_directory,
@@ -120,6 +128,9 @@ class RecoveryPointRoutes:
         self._read_body = read_body
         self._checksums = DiskChecksums(directory)
         self._threads = ThreadPoolExecutor(MAX_DOWNLOADS, thread_name_prefix="disk")
+        # Threads of their own, because syncs can occupy all shared ones after a restart.
+        self._list_thread = ThreadPoolExecutor(1, thread_name_prefix="vm-list")
+        self._boot_order_thread = ThreadPoolExecutor(1, thread_name_prefix="boot-order")
         self._slots = asyncio.Semaphore(MAX_DOWNLOADS)
 
     def routes(self) -> list[web.RouteDef]:
@@ -143,47 +154,54 @@ class RecoveryPointRoutes:
 
     async def close(self, _app: web.Application) -> None:
         self._checksums.close()
-        self._threads.shutdown(wait=False)
+        for threads in (self._threads, self._list_thread, self._boot_order_thread):
+            threads.shutdown(wait=False)
 
     async def _list(self, request: web.Request) -> web.Response:
         """List the VMs in the replica store by name, 501 per page, starting after `?after=`."""
         progress = sync_progress_by_vm(self._transfers())
-        entries = await asyncio.to_thread(self._list_vms, request.query.get("after", ""), progress)
-        last_drill = await asyncio.to_thread(recovery_point_json.describe_drill, self._directory)
-        capacity = await asyncio.to_thread(capacity_report.capacity, self._directory)
+        loop, after = asyncio.get_running_loop(), request.query.get("after", "")
         return web.json_response(
-            {"machines": entries} | capacity | ({"drill": last_drill} if last_drill else {})
+            await loop.run_in_executor(self._list_thread, self._list_vms, after, progress)
         )
 
-    def _list_vms(self, after: str, progress: dict[str, SyncProgress]) -> list[dict[str, Any]]:
+    @serving_request()
+    def _list_vms(self, after: str, progress: dict[str, SyncProgress]) -> dict[str, Any]:
         now = datetime.now(UTC)
         metadata = vm_metadata.read_all(self._directory)
 
         def describe(stored_vm: StoredVm) -> dict[str, Any]:
             return self._summary(stored_vm, progress.get(stored_vm.vm), metadata, now)
 
-        return list(islice(self._entries(describe, after), MAX_LISTED_VMS))
+        entries = list(islice(self._entries(describe, metadata, after), MAX_LISTED_VMS))
+        last_drill = recovery_point_json.describe_drill(self._directory)
+        capacity = capacity_report.capacity(self._directory)
+        return {"machines": entries} | capacity | ({"drill": last_drill} if last_drill else {})
 
     def _summary(
         self, stored_vm: StoredVm, progress: SyncProgress | None, metadata: MetadataByHandle, now: datetime
     ) -> dict[str, Any]:
         peers = self._peers()
-        duplicate = explain_duplicate(stored_vm.vm, metadata, lambda owner: peers.owner(owner).names)
+        duplicate = None
+        if stored_vm.vm in metadata:
+            duplicate = explain_duplicate(stored_vm.vm, metadata, lambda owner: peers.owner(owner).names)
         replacement = find_replacement(self._directory, stored_vm.vm, metadata)
         summary = recovery_point_json.describe_vm(stored_vm, progress, duplicate, replacement, now)
         return summary | capacity_report.retention(self._directory, stored_vm)
 
     async def _show(self, request: web.Request) -> web.Response:
-        """Describe one VM and all its recovery points."""
-        vm, now = await self._existing_vm(request), datetime.now(UTC)
+        """Describe one VM and, unless `?points=false`, all its recovery points."""
+        vm, now = request.match_info["vm"], datetime.now(UTC)
+        pending = await self._locate_vm(vm)
+        all_points = request.query.get("points") != "false"
         progress = sync_progress_by_vm(self._transfers()).get(vm)
         metadata = await asyncio.to_thread(vm_metadata.read_all, self._directory)
 
         def describe(stored_vm: StoredVm) -> dict[str, Any]:
-            points = recovery_point_json.describe_points(self._directory, stored_vm, now)
+            points = recovery_point_json.describe_points(stored_vm, now) if all_points else {}
             return self._summary(stored_vm, progress, metadata, now) | points
 
-        described = await asyncio.to_thread(confinement.entry, self._directory, vm, describe)
+        described = await asyncio.to_thread(self._entry, vm, pending, describe, all_points=all_points)
         if described is None:
             raise _no_such_vm(vm)
         last_drill = await asyncio.to_thread(recovery_point_json.describe_drill, self._directory)
@@ -196,7 +214,11 @@ class RecoveryPointRoutes:
         Returns 204, or 409 while a recovery point is being received.
         """
         self._authorize(request)
-        vm = await self._existing_vm(request)
+        vm = request.match_info["vm"]
+        if (pending := await self._locate_vm(vm)) is not None:
+            await self._modify(lambda: pending_vms.remove(pending))
+            logs.event(_log, "pending-vm-deleted", vm=vm, remote=request.remote)
+            return web.Response(status=HTTPStatus.NO_CONTENT)
         progress = sync_progress_by_vm(self._transfers()).get(vm)
         if progress is not None and progress.running:
             raise conflict(
@@ -377,23 +399,30 @@ class RecoveryPointRoutes:
         """Return the order in which [a failover](../guides/vm-failover.md) starts the VMs."""
         # The response includes failover IDs, which read-only clients must not see.
         self._authorize(request)
-        return web.json_response(await asyncio.to_thread(self._boot_order))
+        progress = sync_progress_by_vm(self._transfers())
+        loop = asyncio.get_running_loop()
+        return web.json_response(
+            await loop.run_in_executor(self._boot_order_thread, self._boot_order, progress)
+        )
 
-    def _boot_order(self) -> dict[str, Any]:
+    @serving_request()
+    def _boot_order(self, progress: dict[str, SyncProgress]) -> dict[str, Any]:
         now, settings = datetime.now(UTC), self._recovery_settings()
         metadata, ordered = vm_metadata.read_all(self._directory), []
         superseded = set()
 
         def describe(stored_vm: StoredVm) -> dict[str, Any]:
-            entry = recovery_point_json.describe_boot_order(stored_vm, settings, now)
+            entry = recovery_point_json.describe_boot_order(
+                stored_vm, progress.get(stored_vm.vm), settings, now
+            )
             replacement = find_replacement(self._directory, stored_vm.vm, metadata)
             if replacement is None:
                 return entry
             if replacement.is_certain:
                 superseded.add(stored_vm.vm)
-            return entry | {"point": None, "age": None, "why": str(replacement)}
+            return entry | {"point": None, "age": None, "is_latest": False, "why": str(replacement)}
 
-        for entry in self._entries(describe):
+        for entry in self._entries(describe, metadata):
             if entry["name"] in superseded:
                 continue
             # A VM that is stored twice because its metadata is unreadable must start only once.
@@ -425,19 +454,38 @@ class RecoveryPointRoutes:
             raise bad_request(f"invalid request body: {error}", message) from None
 
     def _entries(
-        self, describe: Callable[[StoredVm], dict[str, Any]], after: str = ""
+        self, describe: Callable[[StoredVm], dict[str, Any]], metadata: MetadataByHandle, after: str = ""
     ) -> Iterator[dict[str, Any]]:
-        """Describe the VMs in order of name. A VM that is deleted meanwhile is skipped."""
-        names = (vm for vm in list_handles(self._directory) if vm > after)
-        return filter(None, (confinement.entry(self._directory, vm, describe) for vm in names))
+        """Describe the stored and pending VMs in order of name. A VM that is deleted meanwhile is skipped."""
+        pending = pending_vms.by_listed_name(self._directory, metadata)
+        names = sorted(vm for vm in (*metadata, *pending) if vm > after)
+        return filter(None, (self._entry(vm, pending.get(vm), describe) for vm in names))
 
-    async def _existing_vm(self, request: web.Request) -> str:
-        """Return the requested VM's name without reading its data, which may be unreadable."""
-        vm = request.match_info["vm"]
+    def _entry(
+        self,
+        vm: str,
+        pending: ListedVm | None,
+        describe: Callable[[StoredVm], dict[str, Any]],
+        *,
+        all_points: bool = False,
+    ) -> dict[str, Any] | None:
+        if pending is not None:
+            return describe(stored_vms.from_pending(vm, pending.vm)) | {"problem": None}
+        return confinement.entry(self._directory, vm, describe, all_points=all_points)
+
+    async def _locate_vm(self, vm: str) -> ListedVm | None:
+        """Return the pending VM with this name, or None if it is a stored one. Otherwise raise HttpError.
+
+        The VM's data is not read, because it may be unreadable.
+        """
         with suppress(PointsError):
             if await asyncio.to_thread(vm_directory(self._directory, vm).is_dir):
-                return vm
-        for handle, metadata in (await asyncio.to_thread(vm_metadata.read_all, self._directory)).items():
+                return None
+        all_metadata = await asyncio.to_thread(vm_metadata.read_all, self._directory)
+        pending = await asyncio.to_thread(pending_vms.by_listed_name, self._directory, all_metadata)
+        if vm in pending:
+            return pending[vm]
+        for handle, metadata in all_metadata.items():
             if metadata is not None and metadata.name == vm:
                 raise not_found(f"VM {vm!r} is stored under the name {handle!r}", "that name in the path")
         raise _no_such_vm(vm)
@@ -445,7 +493,7 @@ class RecoveryPointRoutes:
     async def _load_vm(self, request: web.Request) -> StoredVm:
         vm = request.match_info["vm"]
         try:
-            stored_vm = await asyncio.to_thread(stored_vms.find_vm, self._directory, vm)
+            stored_vm = await asyncio.to_thread(stored_vms.summarize_vm, self._directory, vm)
         except Exception as error:
             if confinement.is_volume_error(error):
                 raise
@@ -458,9 +506,9 @@ class RecoveryPointRoutes:
 
     async def _load_point(self, request: web.Request) -> StoredPoint:
         stored_vm, point_name = await self._load_vm(request), request.match_info["point"]
-        for point in stored_vm.points:
-            if point.path.name == point_name:
-                return point
+        point = await asyncio.to_thread(stored_vms.find_point, self._directory, stored_vm.vm, point_name)
+        if point is not None:
+            return point
         raise not_found(
             f"{stored_vm.vm!r} has no recovery point {point_name[:200]!r}; "
             "the retention policy may have removed it",

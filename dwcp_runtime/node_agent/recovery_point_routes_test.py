@@ -7,6 +7,9 @@ import pytest
 from dwcp_runtime.node_agent import file_response, recovery_point_routes
 from dwcp_runtime.node_agent.admin_access import AccessPolicy
 from dwcp_runtime.transport.progress import Progress, State
+from dwcp_runtime.transport.query.sync_report import SyncReport
+from dwcp_runtime.vms.recovery_points import failed_attempt, store_layout
+from dwcp_runtime.vms.recovery_points.identity import owner_of
 from dwcp_runtime.vms.recovery_points.store_layout import RECORD_FILE, list_handles
 
 POINT = "20261222T062537.123Z"
@@ -118,3 +121,30 @@ async def test_vm_with_special_characters_in_name_can_be_shown_failed_over_and_d
     assert (await server.request("POST", f"{vm_path}/takeover", json={"by": "ann"}))[0] == 200
     assert (await server.request("DELETE", vm_path))[0] == 204
     assert list_handles(store.directory) == []
+
+
+async def test_pending_vm_is_listed_with_its_failure_until_it_is_deleted(server, store):
+    store.seal()
+    report = SyncReport(vm="payroll", error="the snapshot failed")
+    failed_attempt.record_report(store.directory, report, owner_of("kvm-1", (), ()), max_vms=9)
+    reason = "the last sync failed on kvm-1: the snapshot failed"
+    for path in ("/points", "/recovery"):
+        payroll, web = (await server.request("GET", path))[1]["machines"]
+        assert (payroll["name"], payroll["why"], web["name"]) == ("payroll", reason, "web-1")
+    assert len((await server.request("GET", "/points?after=payroll"))[1]["machines"]) == 1
+    _, shown = await server.request("GET", "/points/payroll")
+    assert (shown["owner"], shown["newest"], shown["points"], shown["why"]) == ("kvm-1", None, [], reason)
+    assert (await server.request("POST", "/points/payroll/takeover", json={"by": "ann"}))[0] == 404
+    assert (await server.request("DELETE", "/points/payroll"))[0] == 204
+    assert (await server.request("GET", "/points/payroll"))[0] == 404
+
+
+async def test_listing_and_failover_requests_do_not_read_all_recovery_points(server, store, monkeypatch):
+    store.seal()
+    monkeypatch.delattr(store_layout, "_read_points")
+    for path in ("/points", "/recovery"):
+        assert (await server.request("GET", path))[1]["machines"][0]["problem"] is None
+    assert (await server.request("GET", "/points/web-1?points=false"))[1]["newest"]["point"] == POINT
+    for path in (POINT, f"{POINT}/vda"):
+        assert (await server.request("GET", f"/points/web-1/{path}"))[0] == 200
+    assert (await server.request("POST", "/points/web-1/takeover", json={"by": "ann"}))[0] == 200

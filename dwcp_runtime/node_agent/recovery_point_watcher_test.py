@@ -7,7 +7,8 @@ import pytest
 
 from dwcp_runtime.node_agent import recovery_point_watcher
 from dwcp_runtime.node_agent.recovery_point_watcher import RecoveryPointWatcher, VmMetrics
-from dwcp_runtime.vms.recovery_points import store_layout, stored_vms
+from dwcp_runtime.transport.query.sync_report import SyncReport
+from dwcp_runtime.vms.recovery_points import failed_attempt, store_layout, stored_vms
 from dwcp_runtime.vms.recovery_points.stored_vms import commit_failover, delete_vm
 from tests.fakes.point_store import FIRST
 from tests.fakes.scrubbing import scrub
@@ -81,10 +82,10 @@ async def test_new_recovery_point_is_reported_even_if_refresh_budget_is_exhauste
     loaded.clear()
     store.seal(1, "b")
     assert [each.usable_points for each in await refreshed_metrics(watcher)] == [1, 2, 1]
-    assert loaded == ["b"]
+    assert loaded == []
     monkeypatch.setattr(recovery_point_watcher, "_RESCAN_BUDGET_SECONDS", 60.0)
     await refreshed_metrics(watcher)
-    assert loaded == ["b", "a", "c", "b"]
+    assert loaded == ["a", "b", "c"]
 
 
 async def test_recovery_points_are_cached_and_evicted_when_vm_is_deleted(watcher, store, monkeypatch):
@@ -109,3 +110,22 @@ async def test_refresh_limits_the_backup_of_recovery_points_from_an_earlier_rele
     await watcher.refresh()
     patterns = ignore_file.read_text().splitlines()
     assert (f"/{older.name}/" in patterns, f"/{latest.name}/" in patterns) == (True, False)
+
+
+async def test_failure_of_a_first_sync_is_exported_until_a_recovery_point_arrives(store, watcher):
+    report = SyncReport(vm="web-1", error="the snapshot failed")
+    failed = [VmMetrics(vm="web-1", usable_points=0, newest=None, due=None, failure=report.error)]
+    for _ in ("pending", "stored"):
+        failed_attempt.record_report(store.directory, report, None, max_vms=9)
+        assert await refreshed_metrics(watcher) == failed
+        store.expect()
+    store.seal()
+    assert [each.failure for each in await refreshed_metrics(watcher)] == [None]
+
+
+async def test_failure_to_update_the_backup_scope_is_logged(store, watcher, caplog):
+    ignore_file = store.seal(vm="unlucky").with_name(".kopiaignore")
+    ignore_file.unlink()
+    ignore_file.mkdir()
+    assert len(await refreshed_metrics(watcher)) == 1
+    assert "backup-scope-outdated" in caplog.messages

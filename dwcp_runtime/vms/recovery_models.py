@@ -63,6 +63,8 @@ class BootOrderVm:
     problem: str | None = None
     """What is wrong with the VM's stored data, such as an unreadable record. `why` includes it. Other VMs are
     not affected."""
+    is_latest: bool = False
+    """True if `point` is known to be the latest current recovery point. False if a later one is unusable."""
 
 
 class Recovery(Struct, frozen=True, kw_only=True):

@@ -44,6 +44,11 @@ DWCP = 'job="novacron-dwcp-network"'
 POSTGRESQL = 'job="novacron-postgresql"'
 OPERATOR = 'job="novacron-operator"'
 MEMBER, STORE = "data-novacron-consensus-0", "data-novacron-dwcp-store-0"
+FAILING_FIRST_SYNC = {
+    f'novacron_dwcp_vm_copies{{{DWCP}, vm="web 1"}}': "0x30",
+    f'novacron_dwcp_vm_copy_missing_info{{{DWCP}, vm="web 1", reason="2 GiB are free"}}': "1x9 stale",
+    f'novacron_dwcp_vm_copy_missing_info{{{DWCP}, vm="web 1", reason="1 GiB is free"}}': "_x10 1x20",
+}
 
 
 @dataclass(frozen=True)
@@ -475,6 +480,19 @@ CASES = {
             {f'novacron_dwcp_vm_copies{{{DWCP}, vm="web-1"}}': "0x1800"},
             minute=1500,
         ),
+        fires("the first sync keeps failing, for changing reasons", FAILING_FIRST_SYNC, minute=16),
+        does_not_fire(
+            "a retry succeeds",
+            {
+                f'novacron_dwcp_vm_copies{{{DWCP}, vm="web-1"}}': "0x5 1x30",
+                f'novacron_dwcp_vm_copy_missing_info{{{DWCP}, vm="web-1", reason="busy"}}': "1x5 stale",
+            },
+        ),
+        does_not_fire(
+            "the recovery points await verification after a restore",
+            {f'novacron_dwcp_vm_copies{{{DWCP}, vm="web-1"}}': "1x1450 0x60"},
+            minute=1500,
+        ),
     ),
     "NovaCronConsensusCertificateExpiry": (
         fires("one of three certificates expires in 13 days", certificates(80, 13, 80)),
@@ -814,6 +832,30 @@ def test_backup_alerts_follow_the_schedules(alert, case, program, tmp_path):
     region = replace(REGION, backup=replace(REGION.backup, schedules=RARE_SCHEDULES))
     rules = write_rules(region, tmp_path)
     result = evaluate(program, tmp_path, rules, alert, case, expected(alert, case.firing))
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
+@pytest.mark.long(seconds=0.5)
+@pytest.mark.parametrize("program", ["promtool"], indirect=True)
+def test_alert_for_a_vm_without_recovery_points_names_the_reason(program, rules, tmp_path):
+    (alert,) = (each for each in ALERTS if each.name == "NovaCronVmCopyMissing")
+    rule = alert.manifest(REGION)
+    _, newline, command = rule["annotations"]["description"].partition("\n")
+    description = (
+        "VM web 1 has no complete recovery point, so it cannot be failed over to this region. The last sync "
+        f"failed: 1 GiB is free{newline}{command}"
+    )
+    firing = {
+        "exp_labels": {**rule["labels"], "vm": "web 1"},
+        "exp_annotations": {**rule["annotations"], "description": description},
+    }
+    test = {
+        "interval": "1m",
+        "input_series": [{"series": name, "values": values} for name, values in FAILING_FIRST_SYNC.items()],
+        "alert_rule_test": [{"eval_time": "20m", "alertname": alert.name, "exp_alerts": [firing]}],
+    }
+    (tmp_path / "test.json").write_text(json.dumps({"rule_files": [str(rules)], "tests": [test]}))
+    result = run_program(program, "test", "rules", str(tmp_path / "test.json"))
     assert result.returncode == 0, result.stdout + result.stderr
 
 

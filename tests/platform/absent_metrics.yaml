@@ -41,6 +41,7 @@
   absent:
     - novacron_dwcp_vm_copies
     - novacron_dwcp_vm_copy_due_timestamp_seconds
+    - novacron_dwcp_vm_copy_missing_info
     - novacron_dwcp_vm_copy_timestamp_seconds
     - novacron_dwcp_vm_damaged_copies
     - novacron_dwcp_vm_drill_due_timestamp_seconds

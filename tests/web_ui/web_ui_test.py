@@ -8,6 +8,9 @@ import pytest
 from playwright.sync_api import expect
 
 from dwcp_runtime.api.auth.tokens import Role
+from dwcp_runtime.transport.query.sync_report import SyncReport
+from dwcp_runtime.vms.recovery_points import failed_attempt
+from dwcp_runtime.vms.recovery_points.identity import owner_of
 from tests.web_ui.harness import CHROMIUM, copy_failover_script, sign_in
 
 pytestmark = pytest.mark.needs(CHROMIUM)
@@ -67,6 +70,17 @@ def test_region_problem_is_shown_with_its_runbook_until_it_is_resolved(site, tab
     finally:
         site.lab.start_cluster(0)
     expect(problem).to_have_count(0)
+
+
+def test_vm_whose_first_sync_failed_counts_as_a_problem_and_shows_the_reason(site, tab):
+    report = SyncReport(vm="payroll", error="the <b>snapshot</b> failed")
+    failed_attempt.record_report(site.points.directory, report, owner_of("kvm-9", (), ()), max_vms=9)
+    reason = "The last sync failed on kvm-9: the <b>snapshot</b> failed."
+    sign_in(tab, site.url, site.token())
+    tab.get_by_label("Show").select_option("With problems")
+    expect(row(tab, "payroll")).to_contain_text(reason)
+    tab.get_by_role("link", name="payroll").click()
+    expect(tab.locator("#remarks")).to_contain_text(reason)
 
 
 def test_vm_without_a_recovery_point_shows_the_reason_and_no_failover_form(site, tab):

@@ -263,7 +263,15 @@ VM_RECOVERY_POINTS: Final = _gauge(
     "Recovery points from which the VM can be started. Absent after the VM is deleted from the replica "
     "store.",
     "vm",
-    details="0 during the [initial sync](../guides/vm-replication.md#start-replication).",
+    details="0 from the first attempt until the [initial sync](../guides/vm-replication.md#start-replication)"
+    " is complete.",
+)
+VM_MISSING_REASON: Final = _gauge(
+    "novacron_dwcp_vm_copy_missing_info",
+    "1 if the VM has no usable recovery point and its last sync failed, with the error in `reason`. "
+    "Otherwise absent.",
+    "vm",
+    "reason",
 )
 VM_RECOVERY_POINT_TIME: Final = _gauge(
     "novacron_dwcp_vm_copy_timestamp_seconds", "Timestamp of the VM's latest recovery point.", "vm"

@@ -76,6 +76,9 @@ _WAITING: Final = (
 )
 _UNREACHABLE_VOTERS: Final = series(metrics.MEMBERS, 'role="voter"', 'reachable="no"')
 
+_VM_POINTS: Final = series(metrics.VM_RECOVERY_POINTS)
+_VM_MISSING_REASON: Final = series(metrics.VM_MISSING_REASON)
+
 _GATEWAY_RESPONSES: Final = gateway_metrics.responses(gateway_metrics.ALL_SERVICES)
 _GATEWAY_ERRORS: Final = gateway_metrics.responses(gateway_metrics.ALL_SERVICES, gateway_metrics.SERVER_ERROR)
 _ISSUED_CERTIFICATE_EXPIRY: Final = select(
@@ -386,12 +389,17 @@ ALERTS: Final = (
     Alert(
         name="NovaCronVmCopyMissing",
         app=names.DWCP,
-        expression=f"max by (vm) ({series(metrics.VM_RECOVERY_POINTS)}) == 0",
-        # The initial sync of a large VM takes a long time.
-        for_duration="1d",
+        # The initial sync of a large VM takes a long time, so it has a day unless an attempt fails.
+        expression=f"max by (vm) ({_VM_POINTS}) == 0 and on (vm) ({_VM_MISSING_REASON} or "
+        f"max by (vm) (max_over_time({_VM_POINTS}[1d])) == 0 and on (vm) "
+        f"last_over_time({_VM_POINTS}[1h] offset 1d))",
+        for_duration="15m",
         summary="A VM has no recovery point in this region",
-        description="VM {{ $labels.vm }} has had no complete recovery point for a day. It cannot be failed "
-        "over to this region.",
+        # As a label of the alert, a reason that changes would restart the waiting time.
+        description="VM {{ $labels.vm }} has no complete recovery point, so it cannot be failed over to this "
+        f"region. {{{{ with printf `{metrics.VM_MISSING_REASON.name}{{vm=%q}}` $labels.vm | query }}}}"
+        'The last sync failed: {{ . | first | label "reason" }}{{ else }}No sync has completed for a day.'
+        "{{ end }}",
         triage_args=triage_command.query_store(http_paths.DWCP_RECOVERY_POINTS),
     ),
     Alert(

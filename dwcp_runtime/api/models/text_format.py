@@ -280,6 +280,8 @@ def remarks(vm: Vm) -> Iterator[str]:
         yield f"failed over at {failover.at:{_TIME_FORMAT}} by {failover.by}"
     if vm.damaged_points:
         yield f"damaged recovery points: {vm.damaged_points}"
+    if vm.unchecked_points:
+        yield f"older recovery points not yet checked since the replica store started: {vm.unchecked_points}"
     if vm.late:
         yield f"diverged recovery points from the old source: {vm.late}"
     if vm.newest and (encrypted := [disk.name for disk in vm.newest.disks if disk.encrypted]):

@@ -135,6 +135,9 @@ class Vm(Struct, frozen=True, kw_only=True):
     """The number of diverged recovery points that the old source has sent since the failover."""
     damaged_points: int = 0
     """The number of damaged recovery points."""
+    unchecked_points: int = 0
+    """The number of older recovery points that the replica store has not read since it started. Until it has,
+    they count as undamaged, and `verified` and `retention` are null."""
     verified: Time | None = None
     """All data in the undamaged recovery points has been verified at or after this time. Null until then."""
     problem: str | None = None

@@ -178,7 +178,7 @@ def add_routes(routes: Routes, store: ReplicaStoreClient, region: str) -> None:
         query.overrides()
         point = query.point
         if point is None:
-            _, stored_vm = await store.request("GET", _store_path(name), Vm)
+            _, stored_vm = await store.request("GET", _store_path(name), Vm, query={"points": "false"})
             if stored_vm.newest is None:
                 message = f"{name!r} has no recovery point to fail over to: {stored_vm.why}"
                 raise conflict(message, "another region that has a recovery point")

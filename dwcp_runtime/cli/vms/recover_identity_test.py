@@ -3,6 +3,10 @@
 import pytest
 
 from dwcp_runtime.cli.shared import exit_codes
+from dwcp_runtime.transport.query.sync_report import SyncReport
+from dwcp_runtime.vms.recover.region_client import RegionClient
+from dwcp_runtime.vms.recovery_points import failed_attempt
+from dwcp_runtime.vms.recovery_points.identity import owner_of
 from dwcp_runtime.vms.recovery_points.store_layout import list_points
 from tests.fakes.recover_host import DEFINITION, host, states
 from tests.fakes.regional_api import ADMIN
@@ -63,3 +67,22 @@ async def test_new_name_of_a_renamed_vm_leads_to_its_stored_name(host):
     assert [add_vm(host, "web", 1, uuid=uuid), add_vm(host, "shop", 2, uuid=uuid)] == ["web", "web"]
     status, _, problem = await host.api.request("/v1/vms/shop")
     assert (status, "is stored under the name 'web'" in str(problem)) == (404, True)
+
+
+async def test_vm_whose_first_sync_failed_is_named_and_does_not_block_its_namesake(host):
+    add_vm(host, "web", 1)
+    for name in ("payroll", "web"):
+        report = SyncReport(vm=name, error="the snapshot failed")
+        failed_attempt.record_report(host.store.directory, report, owner_of("kvm-2", (), ()), max_vms=9)
+    code, result = await host.recover()
+    assert code == exit_codes.PARTIAL
+    assert states(result) == {"payroll": "failed", "web": "answered", "web@kvm-2": "failed"}
+    assert result["machines"][0]["error"] == (
+        "the VM has no usable recovery point: the last sync failed on kvm-2: the snapshot failed"
+    )
+
+
+async def test_failover_to_the_latest_point_does_not_request_the_history(host, monkeypatch):
+    add_vm(host, "web", 1)
+    monkeypatch.delattr(RegionClient, "list_points")
+    assert (await host.recover())[0] == 0

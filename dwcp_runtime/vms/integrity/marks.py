@@ -19,6 +19,7 @@ from dwcp_runtime.process import logs, path_checks
 from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.transport.wire.runs import Run, merge_runs
 from dwcp_runtime.vms.integrity.block_check import Window, describe_mismatch
+from dwcp_runtime.vms.recovery_points import history
 from dwcp_runtime.vms.recovery_points.record import Disk, DiskSeal, FileState, PointsError, read_file_state
 from dwcp_runtime.vms.recovery_points.seal import lock_store, lock_vm
 from dwcp_runtime.vms.recovery_points.store_layout import (
@@ -166,3 +167,4 @@ def _save(point: StoredPoint) -> None:
         write_synced(point.path / SEAL_FILE, point.sealed.write())
     except OSError:
         cache_unsaved(point)
+    history.forget_point(point.path)

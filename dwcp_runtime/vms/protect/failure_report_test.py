@@ -23,6 +23,7 @@ from dwcp_runtime.vms.errors import (
     VmUnavailableError,
 )
 from dwcp_runtime.vms.protect import protector
+from dwcp_runtime.vms.recovery_points import pending_vms, vm_metadata
 from dwcp_runtime.vms.recovery_points.identity import owner_of
 from dwcp_runtime.vms.recovery_points.lag_reason import explain_lag, overdue_at
 from dwcp_runtime.vms.recovery_points.limits import MAX_MESSAGE_LENGTH
@@ -99,7 +100,7 @@ async def test_vm_that_is_not_running_on_the_host_is_not_reported(store, tmp_pat
     assert reason(store) is None
 
 
-async def test_report_reaches_only_the_hosts_own_vm_and_creates_none(store, tmp_path):
+async def test_report_reaches_only_the_hosts_own_vm_and_stores_none(store, tmp_path):
     vm = Vm()
     await sync(store, vm, tmp_path)
     store.owner = host(OUTSIDER)
@@ -153,7 +154,8 @@ async def test_report_that_hangs_does_not_replace_the_error(store, tmp_path, mon
         return await (store.dial(plan) if len(dialed) == 1 else asyncio.Event().wait())
 
     await fail(store, Vm(), tmp_path, dial=dial)
-    assert len(dialed) == 2
+    # The control connection, the announcement and the report.
+    assert len(dialed) == 3
 
 
 async def test_both_sides_limit_the_message_to_one_short_line(store, tmp_path):
@@ -204,3 +206,43 @@ async def test_failure_is_withdrawn_only_by_its_host_when_the_final_point_is_cur
     store.owner = host("kvm-1")
     await fail(store, vm, tmp_path, unchanged)
     assert due(store) is not None
+
+
+def pending(store):
+    listed = pending_vms.by_listed_name(store.directory, vm_metadata.read_all(store.directory))
+    return {name: each.vm.error for name, each in listed.items()}
+
+
+@pytest.mark.parametrize("error", [SNAPSHOT_FAILED, VmUnavailableError("libvirt has no such VM")])
+async def test_failed_first_sync_is_listed_until_one_succeeds(store, tmp_path, error):
+    vm = Vm()
+    await fail(store, vm, tmp_path, error)
+    assert (pending(store), list_handles(store.directory)) == ({"web-1": str(error)}, [])
+    await sync(store, vm, tmp_path)
+    assert (pending(store), reason(store)) == ({}, None)
+
+
+async def test_first_sync_that_is_killed_before_its_snapshot_is_listed(store, tmp_path):
+    vm, viewing = Vm(), asyncio.Event()
+
+    @asynccontextmanager
+    async def hang(checkpoint_id, *, since):
+        viewing.set()
+        yield await asyncio.Event().wait()
+
+    vm.view = hang
+    running = asyncio.ensure_future(make_protector(vm, store, tmp_path).sync())
+    await viewing.wait()
+    running.cancel()
+    await asyncio.wait([running])
+    assert pending(store) == {"web-1": None}
+
+
+async def test_host_that_has_never_run_a_stored_vm_neither_adds_nor_withdraws_a_failure(store, tmp_path):
+    vm, standby = Vm(), tmp_path / "standby"
+    standby.mkdir()
+    store.owner = None
+    await sync(store, vm, tmp_path)
+    await fail(store, vm, tmp_path)
+    await fail(store, vm, standby, VmUnavailableError("libvirt has no such VM"))
+    assert (reason(store), pending(store)) == ("the last sync failed: the snapshot failed", {})

@@ -153,6 +153,7 @@ class HostProtector:
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self._discovery_loop(interval))
+                group.create_task(self._announcement_loop())
                 while True:
                     self._start_next_sync(group, self._vms.values())
                     stagger = interval / (2 * max(1, len(self._vms)))
@@ -169,6 +170,7 @@ class HostProtector:
         try:
             await self._refresh_vms(interval=DISCOVERY_INTERVAL_SECONDS)
             async with asyncio.TaskGroup() as group:
+                group.create_task(self._announce_waiting_vms())
                 while remaining := [entry for key, entry in self._vms.items() if key not in tasks]:
                     if (entry := self._start_next_sync(group, remaining)) is not None:
                         tasks[entry.vm] = self._running_syncs[entry]
@@ -192,6 +194,22 @@ class HostProtector:
                     self.report(f"cannot list the VMs on this host: {error_message(error)}")
             await asyncio.sleep(delay)
 
+    async def _announcement_loop(self) -> NoReturn:
+        while True:
+            await asyncio.sleep(STAGGER_SECONDS)
+            if not await self._announce_waiting_vms():
+                await asyncio.sleep(DISCOVERY_INTERVAL_SECONDS)
+
+    async def _announce_waiting_vms(self) -> bool:
+        """Have the receiver list the VMs that wait for their first sync, which may take days.
+
+        Return False if the receiver cannot be reached. The syncs report that.
+        """
+        for entry in list(self._vms.values()):
+            if entry.state.last_attempt_at == NEVER and not await entry.protector.announce():
+                return False
+        return True
+
     async def _refresh_vms(self, interval: float) -> None:
         try:
             vms = await self.discover()
@@ -205,6 +223,8 @@ class HostProtector:
     def _add_vm(self, vm: LocalVm, interval: float) -> _ProtectedVm:
         cleanup = ExitStack()
         protector = cleanup.enter_context(self.open_protector(vm))
+        # A failure must not be attributed to an earlier VM with this name.
+        protector.uuid = vm.uuid or None
         now = asyncio.get_running_loop().time()
         state = SyncState(due_at=now)
         # A VM without a digest file has never been synced.

@@ -98,6 +98,7 @@ class FakeHost:
     started_at: list = field(default_factory=list)
     messages: list = field(default_factory=list)
     protected: set = field(default_factory=set)
+    announced: set = field(default_factory=set)
     running: int = 0
     max_running: int = 0
     is_unresponsive: bool = False
@@ -114,12 +115,17 @@ class FakeHost:
         callbacks = SimpleNamespace(on_retry=lambda reason, delay: self.messages.append((vm.name, reason)))
         yield SimpleNamespace(
             sync=lambda: self.sync(vm),
+            announce=lambda: self.announce(vm),
             progress=lambda: None,
             checked_blocks=0,
             digest_path=self.state_dir / vm.name,
             callbacks=callbacks,
         )
         self.protected.remove(vm)
+
+    async def announce(self, vm):
+        self.announced.add(vm.name)
+        return True
 
     async def sync(self, vm):
         now = asyncio.get_running_loop().time
@@ -291,3 +297,14 @@ def test_sync_all_syncs_each_vm_once_and_returns_errors():
 def test_sync_all_raises_when_vm_discovery_fails():
     with pytest.raises(RetryableError):
         virtual_time_loop.run(FakeHost(is_unresponsive=True).protector().sync_all())
+
+
+def test_vms_that_wait_for_their_first_sync_are_announced():
+    host = FakeHost(present={local_vm(name) for name in "abcd"}, durations=defaultdict(lambda: 86_400.0))
+
+    async def script():
+        await asyncio.sleep(10)
+        assert len(host.started_at) == 2
+        assert host.announced >= {"c", "d"}
+
+    host.run(script)

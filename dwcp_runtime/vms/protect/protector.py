@@ -15,6 +15,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, NoReturn, TypeVar
 
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.frame_connection import negotiate
 from dwcp_runtime.transport.connection.socket_options import SocketOptions
@@ -33,7 +34,7 @@ from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.vms.errors import FinalPointCurrentError, RetryableError, VmError
 from dwcp_runtime.vms.protect import remembered_settings
 from dwcp_runtime.vms.protect.disk_source import DigestCache, DiskSource, KnownBlocks, TextSource
-from dwcp_runtime.vms.protect.failure_report import report_for
+from dwcp_runtime.vms.protect.failure_report import announcement, report_for
 from dwcp_runtime.vms.protect.final_point import FinalPoint
 from dwcp_runtime.vms.protect.point_in_time import PointInTimeView, ReplicationSource
 from dwcp_runtime.vms.protect.remembered_settings import RememberedSettings
@@ -290,8 +291,9 @@ class Protector:
     _sender: PointSender | None = None
     _receiver_takes_reports: bool = False
     """Whether the current sync has reached a receiver that supports sync reports."""
-    _uuid: str | None = None
-    """The VM's UUID as of the last view, which may be that of an earlier process."""
+    uuid: str | None = None
+    """The VM's UUID, if it is known. It may come from the last view of an earlier process."""
+    _is_announced: bool = False
 
     def progress(self) -> Progress | None:
         return self._sender.progress() if self._sender else None
@@ -317,13 +319,31 @@ class Protector:
         try:
             return await self._sync_or_raise_sync_error()
         except SYNC_ERRORS as error:
-            report = report_for(error, vm=self.settings.vm, uuid=self._uuid)
+            report = report_for(error, vm=self.settings.vm, uuid=self.uuid, is_first=not self._has_synced())
             if report is not None and self._receiver_takes_reports:
-                # If this report is lost, the next attempt sends another.
-                with suppress(DwcpError, OSError):
-                    async with asyncio.timeout(SYNC_REPORT_TIMEOUT_SECONDS):
-                        await sync_report.send(self.dial, self.request.offer, report)
+                await self._report(report)
             raise
+
+    async def announce(self) -> bool:
+        """Have the receiver list the VM if it has never been synced. Return False if that failed."""
+        if not self._is_announced:
+            report = announcement(vm=self.settings.vm, uuid=self.uuid)
+            self._is_announced = self._has_synced() or await self._report(report)
+        return self._is_announced
+
+    def _has_synced(self) -> bool:
+        try:
+            return path_checks.exists(self._position_file)
+        except OSError:
+            return False
+
+    async def _report(self, report: SyncReport) -> bool:
+        """Return False if the report may be lost. The next attempt then sends another."""
+        with suppress(DwcpError, OSError):
+            async with asyncio.timeout(SYNC_REPORT_TIMEOUT_SECONDS):
+                await sync_report.send(self.dial, self.request.offer, report)
+                return True
+        return False
 
     async def _sync_or_raise_sync_error(self) -> SyncResult:
         try:
@@ -345,6 +365,9 @@ class Protector:
             # Connect first, so that the VM is not disturbed while the receiver is unavailable.
             capabilities = await self._connect(line)
             self._receiver_takes_reports = Capability.SYNC_REPORTS in capabilities
+            if self._receiver_takes_reports:
+                # Opening the view may hang, or this process may be killed.
+                await self.announce()
             optional = capabilities & (Capability.UUID | Capability.RETENTION)
             request = replace(self.request, connection_cache=line, needs=self.request.needs | optional)
             try:
@@ -376,7 +399,7 @@ class Protector:
 
     async def _sync_with_request(self, request: SendRequest, started_at: float) -> SyncResult:
         cache = await asyncio.to_thread(DigestCache.read, self.digest_path)
-        self._uuid = self._uuid or cache.uuid
+        self.uuid = self.uuid or cache.uuid
         checkpoint_id = f"{datetime.now(UTC):%Y%m%dT%H%M%S.%f}"
         async with self.source.view(checkpoint_id, since=cache.checkpoint_id) as view:
             if cache.uuid not in (None, view.uuid):
@@ -384,7 +407,7 @@ class Protector:
                     f"this name used to belong to the VM with UUID {cache.uuid}. The receiver stores the two "
                     "VMs separately, and /v1/vms lists the name of each"
                 )
-            cache, self._uuid = cache.for_vm(view.uuid), view.uuid
+            cache, self.uuid = cache.for_vm(view.uuid), view.uuid
             self.callbacks.on_start(view, cache)
             known, position = await self._trusted_digests(view, cache)
             remembered = remembered_settings.update(

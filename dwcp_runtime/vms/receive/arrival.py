@@ -184,7 +184,9 @@ class RecoveryPointHandler:
             if lost_final_point.must_resend(directory, report, self.owner):
                 return True
             with suppress(OSError):
-                failed_attempt.record_report(directory, report, self.owner)
+                # Pending VMs cost their sender nothing, so they always have a limit.
+                max_vms = self._max_vms or limits.MAX_VMS_PER_HOST
+                failed_attempt.record_report(directory, report, self.owner, max_vms=max_vms)
         return False
 
 

@@ -66,7 +66,7 @@ async def check_host(
 
     requirements = dict(await asyncio.gather(*map(check_vm, selections)))
     missing = combine_requirements(requirements, options.images_dir)
-    if not options.allow_uncommitted and await region.is_read_only():
+    if not options.allow_uncommitted and region.is_read_only:
         return {**missing, _READ_ONLY: list(requirements)}
     return missing
 

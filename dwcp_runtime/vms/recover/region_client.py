@@ -113,11 +113,6 @@ class _WithRecord:
 
 
 @dataclass(frozen=True, kw_only=True)
-class _StoreState:
-    read_only: bool = False
-
-
-@dataclass(frozen=True, kw_only=True)
 class _Response:
     head: aiohttp.ClientResponse
     body: bytes
@@ -139,6 +134,8 @@ class RegionClient:
         All VMs share it, so they do not wait for a lost region one after another. It starts in the past, so
         a wrong URL is reported at once.
         """
+        self.is_read_only = False
+        """Whether the replica store's volume was read-only at `list_vms`. Older regions do not report it."""
         self._session = aiohttp.ClientSession(
             headers={"User-Agent": "dwcp", "Authorization": f"Bearer {token}"},
             timeout=aiohttp.ClientTimeout(
@@ -157,13 +154,10 @@ class RegionClient:
         # Unlike msgspec, the standard parser accepts half of a surrogate pair in one VM's entry.
         with suppress(ValueError, RecursionError):
             match json.loads(text):
-                case {"machines": [*entries]}:
+                case {"machines": [*entries], **others}:
+                    self.is_read_only = others.get("read_only") is True
                     return vm_entries.parse(entries)
         raise RetryableError(f"{self._url} did not respond like the NovaCron API: there is no list of VMs")
-
-    async def is_read_only(self) -> bool:
-        """Return whether the replica store's volume is read-only. Older regions do not report that."""
-        return (await self._request_json("GET", http_paths.API_RECOVERY, _StoreState)).read_only
 
     async def get_start_script(self, vm: str, point: str, overrides: Mapping[str, str]) -> StartScript:
         """Return the script that starts the recovery point under libvirt."""

@@ -90,13 +90,8 @@ async def select(
     skipped: Mapping[str, str] = {}
     clock_warning = None
     try:
-        try:
-            listing = await region.list_points(vm.name)
-        except RetryableError:
-            if limit is not None or rejected:
-                raise
-            # The latest recovery point is usable even if the region cannot list the others.
-        else:
+        listing = await _list_points_if_needed(region, vm, is_choice=limit is not None or bool(rejected))
+        if listing is not None:
             chosen, skipped = choose(listing, limit, rejected)
             if chosen is None:
                 raise RetryableError(explain_no_point(listing, limit, skipped))
@@ -107,6 +102,21 @@ async def select(
     except RetryableError as error:
         return Selection(vm=replace(vm, point=None, age=None, why=str(error)), skipped=skipped)
     return Selection(vm=vm, skipped=skipped, stopped=stopped, clock_warning=clock_warning)
+
+
+async def _list_points_if_needed(
+    region: RegionClient, vm: BootOrderVm, *, is_choice: bool
+) -> PointListing | None:
+    """Return None if the boot order's recovery point will do, because the list covers the whole history."""
+    if is_choice:
+        return await region.list_points(vm.name)
+    if vm.is_latest:
+        return None
+    try:
+        return await region.list_points(vm.name)
+    except RetryableError:
+        # The latest recovery point is usable even if the region cannot list the others.
+        return None
 
 
 def resolve_conflicts(selections: Sequence[Selection]) -> list[Selection]:

@@ -6,11 +6,13 @@ every sync in progress, would take the space of a whole disk. Velero's Kopia upl
 
 The file names the recovery points to skip, and never the one to keep. If it is out of date, for example after
 a rollback to a version that does not write it, the backup grows but still contains the latest recovery point.
+`history` relies on the order in which the file lists them.
 """
 
 from __future__ import annotations
 
 import logging
+import re
 from collections.abc import Sequence
 from functools import cache, lru_cache
 from pathlib import Path
@@ -20,7 +22,9 @@ from dwcp_runtime.process import logs, path_checks
 from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.transport.path_confinement import BACKUP_CONTROL_FILES
 from dwcp_runtime.transport.target_name import RECEIVER_DIR
+from dwcp_runtime.vms.recovery_points.record import POINT_NAME_PATTERN
 from dwcp_runtime.vms.recovery_points.store_layout import (
+    DIVERGED_DIR,
     NEXT_DIR,
     StoredPoint,
     list_points,
@@ -49,7 +53,7 @@ def update(store_dir: Path, vm: str) -> None:
         for path, content in outdated_files(store_dir, vm).items():
             write_synced(path, content)
     except OSError as error:
-        _log_failure_once(vm, error.strerror)
+        log_failure_once(vm, error.strerror)
 
 
 def outdated_files(store_dir: Path, vm: str) -> dict[Path, bytes]:
@@ -69,6 +73,19 @@ def outdated_files(store_dir: Path, vm: str) -> dict[Path, bytes]:
     return outdated
 
 
+def skipped_points(vm_dir: Path, *, diverged: bool) -> list[str]:
+    """Return the recovery points of one kind that a VM's ignore file names, or none if it is unreadable.
+
+    They are in order of arrival, followed by those whose metadata could not be read.
+    """
+    parent = f"/{DIVERGED_DIR}" if diverged else ""
+    try:
+        text = (vm_dir / IGNORE_FILE).read_text(errors="replace")
+    except OSError:
+        return []
+    return re.findall(rf"\n{parent}/({POINT_NAME_PATTERN})/", text)
+
+
 def _superseded(points: Sequence[StoredPoint]) -> list[StoredPoint]:
     """Return all recovery points except the one that a failover uses or, if there is none, the last one."""
     if not points:
@@ -84,6 +101,6 @@ def _log_exclusion_once(path: Path) -> None:
 
 
 @lru_cache(maxsize=1024)
-def _log_failure_once(vm: str, cause: str | None) -> None:
+def log_failure_once(vm: str, cause: str | None) -> None:
     """Every refresh of the metrics meets the same error again."""
     logs.event(_log, "backup-scope-outdated", level=logging.WARNING, vm=vm, error=cause)

@@ -14,8 +14,9 @@ from pathlib import Path
 
 import msgspec
 
+from dwcp_runtime.vms.recovery_points.history import OlderPoints
 from dwcp_runtime.vms.recovery_points.retention import effective_policy, has_reflinks, min_age
-from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, blocks_file, select_newest
+from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, select_newest
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -97,8 +98,10 @@ def require_space(file: int, needed: int) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
 
-def retention_cost(store_dir: Path, points: Sequence[StoredPoint]) -> RetentionCost | None:
-    """The cost for the VM with these `points`.
+def retention_cost(
+    store_dir: Path, points: Sequence[StoredPoint], older: OlderPoints | None = None
+) -> RetentionCost | None:
+    """The cost for the VM with these `points`, and with the `older` current ones that were not read.
 
     None if the file system has reflinks, where the cost depends on the rate of change, or if the VM has no
     good recovery point.
@@ -112,7 +115,7 @@ def retention_cost(store_dir: Path, points: Sequence[StoredPoint]) -> RetentionC
                 keep=latest.record.keep,
                 history=periods + _points_within(min_age(policy), latest.record.every_seconds),
                 available_bytes=volume_usage(store_dir).free
-                + _allocated_bytes(point for point in points if not point.diverged),
+                + _allocated_bytes((point for point in points if not point.diverged), older),
             )
     return None
 
@@ -122,14 +125,9 @@ def _points_within(age: timedelta, every_seconds: int | None) -> int:
     return math.ceil(age.total_seconds() / (every_seconds or 86_400)) + 1 if age else 0
 
 
-def _allocated_bytes(points: Iterable[StoredPoint]) -> int:
+def _allocated_bytes(points: Iterable[StoredPoint], older: OlderPoints | None = None) -> int:
     """Space that the disks and their digests take. A file with several hard links counts once."""
-    by_inode = {}
+    by_inode = {} if older is None else dict(older.allocated_by_inode)
     for point in points:
-        for disk in point.record.disks:
-            for path in (point.disk(disk.name), point.path / blocks_file(disk.name)):
-                # Retention may have removed the recovery point in the meantime.
-                with suppress(FileNotFoundError):
-                    status = path.stat()
-                    by_inode[status.st_ino] = status.st_blocks * 512
+        by_inode |= point.allocated_by_inode()
     return sum(by_inode.values())

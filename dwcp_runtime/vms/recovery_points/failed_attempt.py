@@ -16,7 +16,7 @@ from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.transport.progress import Progress
 from dwcp_runtime.transport.query.sync_report import SyncReport
 from dwcp_runtime.transport.wire.errors import ErrorCode
-from dwcp_runtime.vms.recovery_points import limits, vm_metadata
+from dwcp_runtime.vms.recovery_points import limits, pending_vms, vm_metadata
 from dwcp_runtime.vms.recovery_points.identity import IncomingVm, Owner
 from dwcp_runtime.vms.recovery_points.record import PointsError
 from dwcp_runtime.vms.recovery_points.store_layout import list_points, parse_part_name, vm_directory
@@ -61,17 +61,20 @@ def record(store_dir: Path, transfer: Progress) -> None:
         return
     if part is None:
         return
-    error = printable_message(transfer.error)
+    error = limits.printable_message(transfer.error)
     _save(store_dir, part.vm, FailedAttempt(at=datetime.now(UTC), error=error, code=transfer.code))
 
 
-def record_report(store_dir: Path, report: SyncReport, owner: Owner | None) -> None:
-    """Record or withdraw a failure that a host reports. Ignore it unless the VM belongs to `owner`.
+def record_report(store_dir: Path, report: SyncReport, owner: Owner | None, *, max_vms: int) -> None:
+    """Record or withdraw a failure that a host reports. A VM that `owner` has not stored becomes pending.
 
     Blocks. Raises PointsError if the VM's name is invalid, and OSError.
     """
     vm = vm_metadata.find_handle(store_dir, IncomingVm(name=report.vm, uuid=report.uuid, owner=owner))
     if vm is None:
+        pending_vms.record(store_dir, report, owner, max_vms=max_vms)
+        return
+    if _concerns_only_pending_vms(report):
         return
     host = None if owner is None else owner.name
     metadata = vm_metadata.read(store_dir, vm)
@@ -85,14 +88,15 @@ def record_report(store_dir: Path, report: SyncReport, owner: Owner | None) -> N
                 (vm_dir / FILE).unlink(missing_ok=True)
     # A VM that has moved within its group can remain defined, and shut off, on its former host.
     elif is_last_sender or not report.off:
-        error = printable_message(report.error)
+        error = limits.printable_message(report.error)
         _save(store_dir, vm, FailedAttempt(at=datetime.now(UTC), error=error, host=host))
 
 
-def printable_message(message: str) -> str:
-    """Return a message as one line of limited length, without control characters."""
-    text = limits.truncate(message, limits.MAX_MESSAGE_LENGTH)
-    return "".join(each if each.isprintable() else " " for each in text)
+def _concerns_only_pending_vms(report: SyncReport) -> bool:
+    """Return whether the report announces a first sync, or comes from a host that has never run the VM."""
+    if report.error is None:
+        return not report.off
+    return report.off and report.uuid is None
 
 
 def _save(store_dir: Path, vm: str, attempt: FailedAttempt) -> None:

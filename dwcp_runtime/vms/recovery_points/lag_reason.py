@@ -49,7 +49,7 @@ def overdue_at(stored_vm: StoredVm) -> datetime | None:
         return None
     since = newest.as_of
     if newest.record.stopped:
-        if (failed := _unresolved_failure(stored_vm)) is None:
+        if (failed := unresolved_failure(stored_vm)) is None:
             return None
         since = failed.first_at
     if newest.record.every_seconds is not None:
@@ -124,9 +124,9 @@ def _describe_newest(stored_vm: StoredVm, sync: SyncProgress | None, now: dateti
             )
         if not stored_vm.expects_new_points:
             return None
-        if now <= (overdue_at(stored_vm) or now) and not _damaged_after(stored_vm, newest):
+        if now <= (overdue_at(stored_vm) or now) and not unusable_after(stored_vm, newest):
             return _describe_failure(stored_vm, sync, now)
-    damaged = _damaged_after(stored_vm, newest)
+    damaged = unusable_after(stored_vm, newest)
     return "; ".join(
         message for message in (_describe_damage(damaged), _describe_sync(stored_vm, sync, now)) if message
     )
@@ -199,11 +199,14 @@ def _describe_superseded(to: str) -> str:
 
 def _alternating_hosts(stored_vm: StoredVm) -> list[str]:
     """Return two hosts that take turns sending the VM. A migration, even there and back, does not count."""
-    hosts = [host for host, _ in groupby(each.record.host for each in stored_vm.points if not each.diverged)]
+    senders = list(stored_vm.older.hosts)
+    senders += [each.record.host for each in stored_vm.points if not each.diverged]
+    hosts = [host for host, _ in groupby(senders)]
     return sorted(hosts[-2:]) if len(hosts) > _SPLIT_BRAIN_HOST_CHANGES and hosts[-2:] == hosts[-4:-2] else []
 
 
-def _damaged_after(stored_vm: StoredVm, newest: StoredPoint | None) -> list[StoredPoint]:
+def unusable_after(stored_vm: StoredVm, newest: StoredPoint | None) -> list[StoredPoint]:
+    """Return the current recovery points that arrived after `newest`, the latest usable one."""
     return [
         each
         for each in stored_vm.points
@@ -225,7 +228,7 @@ def _describe_damage(points: list[StoredPoint]) -> str | None:
     return f"{subject} damaged: {disk} in {last.path.name}: {message}"
 
 
-def _unresolved_failure(stored_vm: StoredVm) -> FailedAttempt | None:
+def unresolved_failure(stored_vm: StoredVm) -> FailedAttempt | None:
     """Return the last failed attempt, unless a recovery point has arrived since."""
     failed = stored_vm.failed_attempt
     if failed and (not stored_vm.points or stored_vm.points[-1].sealed.arrived < failed.at):
@@ -235,7 +238,7 @@ def _unresolved_failure(stored_vm: StoredVm) -> FailedAttempt | None:
 
 def _describe_failure(stored_vm: StoredVm, sync: SyncProgress | None, now: datetime) -> str | None:
     """Describe the last attempt if it failed and no recovery point has arrived since."""
-    failed = _unresolved_failure(stored_vm)
+    failed = unresolved_failure(stored_vm)
     if failed and failed.at <= now:
         place = f" on {failed.host}" if failed.host else ""
         return f"the last sync failed{place}: {failed.error}"

@@ -44,6 +44,11 @@ def clamp_keep(keep: int, *, disks: int) -> int:
     return max(1, min(keep, MAX_KEEP, MAX_KEPT_DISK_IMAGES // disks))
 
 
+def printable_message(message: str) -> str:
+    """Return a message as one line of limited length, without control characters."""
+    return "".join(each if each.isprintable() else " " for each in truncate(message, MAX_MESSAGE_LENGTH))
+
+
 def truncate(text: str, length: int) -> str:
     """Shorten `text` to `length` characters, ending it with an ellipsis if anything was cut."""
     return text if len(text) <= length else f"{text[: length - 3]}..."

@@ -9,8 +9,9 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
+from dwcp_runtime.vms.recovery_points import history
 from dwcp_runtime.vms.recovery_points.identity import MetadataByHandle
-from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, list_points, vm_directory
+from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, vm_directory
 from dwcp_runtime.vms.recovery_points.vm_metadata import METADATA_FILE
 
 
@@ -47,7 +48,7 @@ def find_replacement(store_dir: Path, handle: str, all_metadata: MetadataByHandl
         and metadata.owner == own.owner
         and metadata.uuid != own.uuid
     ]
-    points = _current_points(store_dir, handle) if namesakes else []
+    points = _recent_points(store_dir, handle) if namesakes else []
     if not points:
         return None
     replacements = filter(None, (_compare(store_dir, points[-1], other, own.owner) for other in namesakes))
@@ -56,7 +57,7 @@ def find_replacement(store_dir: Path, handle: str, all_metadata: MetadataByHandl
 
 def _compare(store_dir: Path, last: StoredPoint, other: str, owner: str | None) -> Replacement | None:
     """Return the VM `other` if it came after the recovery point `last`."""
-    points = _current_points(store_dir, other)
+    points = _recent_points(store_dir, other)
     if not points:
         announced = (vm_directory(store_dir, other) / METADATA_FILE).stat().st_mtime
         is_later = datetime.fromtimestamp(announced, UTC) > last.sealed.arrived
@@ -66,7 +67,7 @@ def _compare(store_dir: Path, last: StoredPoint, other: str, owner: str | None) 
     # Plain QEMU can run two VMs with one name, and unauthenticated hosts can have one host name. The recovery
     # points of the two VMs then alternate.
     both_may_run = last.record.hypervisor == "qemu" or owner is None
-    rival = points[0] if both_may_run else points[-1]
+    rival = (history.read_first(store_dir, other) or points[0]) if both_may_run else points[-1]
     is_later_by_store = rival.sealed.arrived > last.sealed.arrived
     is_later_by_host = rival.record.instant > last.record.instant
     if is_later_by_store or is_later_by_host:
@@ -74,5 +75,5 @@ def _compare(store_dir: Path, last: StoredPoint, other: str, owner: str | None) 
     return None
 
 
-def _current_points(store_dir: Path, handle: str) -> list[StoredPoint]:
-    return [point for point in list_points(store_dir, handle) if not point.diverged]
+def _recent_points(store_dir: Path, handle: str) -> list[StoredPoint]:
+    return [point for point in history.read_recent(store_dir, handle).points if not point.diverged]

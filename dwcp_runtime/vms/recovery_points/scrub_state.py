@@ -7,7 +7,7 @@ source. The start of the last complete pass therefore holds for all recovery poi
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
@@ -17,6 +17,7 @@ import msgspec
 from msgspec import Meta
 
 from dwcp_runtime.process.synced_file import write_synced
+from dwcp_runtime.vms.recovery_points.history import OlderPoints
 from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint
 
 FILE: Final = "scrub.json"
@@ -75,14 +76,23 @@ def verified_at(point: StoredPoint, now: datetime) -> datetime | None:
     return oldest_verification([point], read(point.path.parents[point.diverged]), now)
 
 
-def oldest_verification(points: Iterable[StoredPoint], state: ScrubState, now: datetime) -> datetime | None:
-    """Return the time since which all data of these recovery points of one VM has been verified."""
-    times = []
+def oldest_verification(
+    points: Iterable[StoredPoint], state: ScrubState, now: datetime, *, older: Sequence[OlderPoints] = ()
+) -> datetime | None:
+    """Return the time since which all data of one VM's `points` and `older` ones has been verified."""
+    if any(each.needs_verification for each in older):
+        return None
+    read_times = {read_at for each in older for read_at in each.read_times}
     for point in points:
         for name, disk in point.sealed.disks.items():
-            # A time in the future comes from a wrong clock and proves nothing.
-            known = [each for each in (state.verified_at, disk.read_at) if each is not None and each <= now]
-            if not known or disk.damage is not None or point.needs_verification(name):
+            if disk.damage is not None or point.needs_verification(name):
                 return None
-            times.append(max(known))
+            read_times.add(disk.read_at)
+    times = []
+    for read_at in read_times:
+        # A time in the future comes from a wrong clock and proves nothing.
+        known = [each for each in (state.verified_at, read_at) if each is not None and each <= now]
+        if not known:
+            return None
+        times.append(max(known))
     return min(times, default=None)

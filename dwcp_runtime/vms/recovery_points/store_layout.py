@@ -4,6 +4,7 @@
       .lock                         held while a recovery point is committed
       .daily-by-default             the store has been on a file system with reflinks; see `retention`
       .drill.json                   the result of the last drill of all VMs; see `drill_result`
+      .pending/                     the VMs of which no data has arrived yet; see `pending_vms`
       web-1/                        one VM, named by its percent-encoded handle
         machine.json                the VM's name, UUID and owner; see `vm_metadata`
         machine-copy.json           the same content
@@ -47,6 +48,7 @@ from dwcp_runtime.transport import target_name
 from dwcp_runtime.vms.recovery_points import record
 from dwcp_runtime.vms.recovery_points.point_times import PointTimes
 from dwcp_runtime.vms.recovery_points.record import Disk, PointSeal, PointsError, Record, read_file_state
+from dwcp_runtime.vms.recovery_points.request_priority import BackgroundWork
 
 POINTS_DIR: Final = target_name.RECOVERY_POINTS_DIR
 """The directory that holds all VMs, relative to the directory that the receiver serves."""
@@ -67,9 +69,9 @@ _point_cache: Final[dict[Path, dict[str, tuple[int, int, StoredPoint]]]] = {}
 entry is valid until that file is replaced. Only directories that have been listed are cached.
 """
 
-_WITH_UUID: Final = re.compile(
-    rf"({POINTS_DIR}/[^/]+/{NEXT_DIR})@([0-9a-f]{{8}}(?:-[0-9a-f]{{4}}){{3}}-[0-9a-f]{{12}})(/[^/]+)"
-)
+UUID_PATTERN: Final = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
+
+_WITH_UUID: Final = re.compile(rf"({POINTS_DIR}/[^/]+/{NEXT_DIR})@({UUID_PATTERN})(/[^/]+)")
 
 _POINT_NAME: Final = re.compile(record.POINT_NAME_PATTERN)
 
@@ -161,10 +163,20 @@ class StoredPoint:
     def needs_verification(self, disk: str) -> bool:
         """Whether the disk's file has changed since it was stored or last verified, as after a restore."""
         try:
-            sealed, state = self.sealed.disks.get(disk), read_file_state(self.disk(disk))
+            sealed, state = self.sealed.disks.get(disk), read_file_state(f"{self.path}/{disk_file(disk)}")
         except OSError:
             return True
         return state is not None and (sealed is None or state != sealed.state)
+
+    def allocated_by_inode(self) -> dict[int, int]:
+        """Return the bytes that each of the disks and their digests takes, as far as they are accessible."""
+        allocated = {}
+        for disk in self.record.disks:
+            for name in (disk_file(disk.name), blocks_file(disk.name)):
+                with suppress(OSError):
+                    status = os.stat(f"{self.path}/{name}")  # noqa: PTH116 - building a Path is slower
+                    allocated[status.st_ino] = status.st_blocks * 512
+        return allocated
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -329,6 +341,11 @@ def read_point(path: Path) -> StoredPoint | None:
     return point
 
 
+def cache_points_in(directory: Path) -> None:
+    """Make `read_point` cache the recovery points in this directory, as it does after `list_points`."""
+    _point_cache.setdefault(directory, {})
+
+
 def cache_unsaved(point: StoredPoint) -> None:
     """Make this process use the seal of `point` until its file is replaced. Raises OSError."""
     seal_stat = (point.path / SEAL_FILE).stat()
@@ -345,14 +362,21 @@ def unreadable_points(
     known = {point.path.name for point in readable}
     for directory in (vm_dir, vm_dir / DIVERGED_DIR):
         with suppress(FileNotFoundError, NotADirectoryError):
-            for path in (directory / name for name in sorted(_point_names(directory) - known)):
-                try:
-                    record.read((path / RECORD_FILE).read_bytes())
-                    PointSeal.read((path / SEAL_FILE).read_bytes())
-                except (OSError, ValueError) as error:
-                    # Retention may have removed it since the listing.
-                    if path_checks.exists(path):
-                        yield path, getattr(error, "strerror", None) or str(error)
+            yield from explain_unreadable(
+                directory / name for name in sorted(_point_names(directory) - known)
+            )
+
+
+def explain_unreadable(point_dirs: Iterable[Path]) -> Iterator[tuple[Path, str]]:
+    """Yield each of these recovery points whose metadata cannot be read, with the cause."""
+    for path in point_dirs:
+        try:
+            record.read((path / RECORD_FILE).read_bytes())
+            PointSeal.read((path / SEAL_FILE).read_bytes())
+        except (OSError, ValueError) as error:
+            # Retention may have removed it since the listing.
+            if path_checks.exists(path):
+                yield path, getattr(error, "strerror", None) or str(error)
 
 
 def _point_names(directory: Path) -> set[str]:
@@ -379,11 +403,14 @@ def _read_points(directory: Path) -> list[StoredPoint]:
         _point_cache.pop(directory, None)
         return []
     cache = _point_cache.setdefault(directory, {})
-    stored = [
-        point
-        for name in sorted(names)
-        if (point := _if_unchanged(cache.get(name)) or read_point(directory / name))
-    ]
+    # A sync that finds only its own new recovery point missing from the cache has no reason to wait.
+    work = BackgroundWork() if len(names) > len(cache) + 1 else None
+    stored = []
+    for name in sorted(names):
+        if work is not None:
+            work.give_way()
+        if point := _if_unchanged(cache.get(name)) or read_point(directory / name):
+            stored.append(point)
     for name in cache.keys() - names:
         # Another thread may be listing the same directory.
         cache.pop(name, None)

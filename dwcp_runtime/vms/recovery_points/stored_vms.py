@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+import re
+from collections.abc import Callable, Hashable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -13,13 +14,17 @@ from dwcp_runtime.vms.recovery_points import (
     backup_scope,
     failed_attempt,
     failover_state,
+    history,
+    pending_vms,
     scrub_state,
     vm_metadata,
 )
 from dwcp_runtime.vms.recovery_points.failed_attempt import FailedAttempt
 from dwcp_runtime.vms.recovery_points.failover_state import FailoverLineage, FailoverRecord
+from dwcp_runtime.vms.recovery_points.history import History, OlderPoints
 from dwcp_runtime.vms.recovery_points.identity import VmMetadata
-from dwcp_runtime.vms.recovery_points.record import PointsError
+from dwcp_runtime.vms.recovery_points.pending_vms import PendingVm
+from dwcp_runtime.vms.recovery_points.record import POINT_NAME_PATTERN, PointsError
 from dwcp_runtime.vms.recovery_points.scrub_state import ScrubState, oldest_verification
 from dwcp_runtime.vms.recovery_points.seal import (
     IN_USE_SECONDS,
@@ -32,6 +37,7 @@ from dwcp_runtime.vms.recovery_points.store_layout import (
     DIVERGED_DIR,
     StoredPoint,
     list_points,
+    read_point,
     select_newest,
     vm_directory,
 )
@@ -47,7 +53,14 @@ class StoredVm:
     metadata: VmMetadata | None
     """None if an earlier release stored the VM and nothing has arrived since."""
     points: tuple[StoredPoint, ...]
-    """The complete recovery points in order of arrival, including damaged and diverged ones."""
+    """The complete recovery points in order of arrival, including damaged and diverged ones.
+
+    After `summarize_vm`, these are only the latest ones, and the next two fields cover the others.
+    """
+    older: OlderPoints = field(default_factory=OlderPoints)
+    older_diverged: OlderPoints = field(default_factory=OlderPoints)
+    unreadable: tuple[Path, ...] = ()
+    """The recovery points whose metadata could not be read."""
     failover: FailoverRecord | None
     """The VM's last failover, if it used a recovery point from this replica store."""
     lineage: FailoverLineage
@@ -57,7 +70,10 @@ class StoredVm:
 
     def verified_at(self, now: datetime) -> datetime | None:
         """Return the time since which all data in the undamaged recovery points has been verified."""
-        return oldest_verification((each for each in self.points if not each.is_damaged), self.scrub, now)
+        if self.unchecked_count:
+            return None
+        undamaged = (each for each in self.points if not each.is_damaged)
+        return oldest_verification(undamaged, self.scrub, now, older=(self.older, self.older_diverged))
 
     def unverified_since(self, now: datetime) -> datetime | None:
         """Return the time from which the verification deadline counts, or None without recovery points."""
@@ -65,7 +81,24 @@ class StoredVm:
             return None
         started = self.scrub.position.started_at if self.scrub.position else None
         times = (self.verified_at(now), self.scrub.verified_at, started)
-        return next((each for each in times if each is not None and each <= now), self.points[0].as_of)
+        first = (self.older.checked or self.points)[0]
+        return next((each for each in times if each is not None and each <= now), first.as_of)
+
+    def count_usable(self, *, diverged: bool) -> int:
+        """Count the recovery points of one kind that are not known to be damaged or unavailable."""
+        older = self.older_diverged if diverged else self.older
+        return older.usable_count + sum(
+            each.diverged == diverged and not each.damage() for each in self.points
+        )
+
+    def count_damaged(self) -> int:
+        older = self.older.damaged_count + self.older_diverged.damaged_count
+        return older + sum(each.is_damaged for each in self.points)
+
+    @property
+    def unchecked_count(self) -> int:
+        """How many older recovery points this process has not read yet."""
+        return self.older.unchecked + self.older_diverged.unchecked
 
     @property
     def newest(self) -> StoredPoint | None:
@@ -88,20 +121,56 @@ class StoredVm:
 
 
 def find_vm(store_dir: Path, vm: str) -> StoredVm | None:
-    """Return the VM with this handle, or None if the replica store does not have it."""
+    """Return the VM with this handle and all its recovery points, or None if there is no such VM."""
+    return _load(store_dir, vm, history.read_all)
+
+
+def summarize_vm(store_dir: Path, vm: str) -> StoredVm | None:
+    """Like `find_vm`, but read only the latest recovery points."""
+    return _load(store_dir, vm, history.read_recent)
+
+
+def _load(store_dir: Path, vm: str, read_history: Callable[[Path, str], History]) -> StoredVm | None:
     with suppress(PointsError):
-        if path_checks.is_dir(vm_directory(store_dir, vm)):
-            state = failover_state.read(vm_directory(store_dir, vm))
+        vm_dir = vm_directory(store_dir, vm)
+        if path_checks.is_dir(vm_dir):
+            state, stored = failover_state.read(vm_dir), read_history(store_dir, vm)
             return StoredVm(
                 vm=vm,
                 metadata=vm_metadata.read(store_dir, vm),
-                points=tuple(list_points(store_dir, vm)),
+                points=stored.points,
+                older=stored.older,
+                older_diverged=stored.older_diverged,
+                unreadable=stored.unreadable,
                 failover=state.failover,
                 lineage=state.lineage,
-                scrub=scrub_state.read(vm_directory(store_dir, vm)),
-                failed_attempt=failed_attempt.read(vm_directory(store_dir, vm)),
+                scrub=scrub_state.read(vm_dir),
+                failed_attempt=failed_attempt.read(vm_dir),
             )
     return None
+
+
+def from_pending(name: str, vm: PendingVm) -> StoredVm:
+    """Present a pending VM, which is listed under `name`, as a VM without recovery points."""
+    failure = (
+        None if vm.error is None else FailedAttempt(at=vm.at, error=vm.error, host=vm.owner, since=vm.since)
+    )
+    return StoredVm(
+        vm=name,
+        metadata=vm.metadata,
+        points=(),
+        failover=None,
+        lineage=FailoverLineage(),
+        failed_attempt=failure,
+    )
+
+
+def find_point(store_dir: Path, vm: str, name: str) -> StoredPoint | None:
+    """Return the VM's current or diverged recovery point with this name, or None if it cannot be read."""
+    if re.fullmatch(POINT_NAME_PATTERN, name) is None:
+        return None
+    vm_dir = vm_directory(store_dir, vm)
+    return read_point(vm_dir / name) or read_point(vm_dir / DIVERGED_DIR / name)
 
 
 def change_token(store_dir: Path, vm: str) -> Hashable:
@@ -144,13 +213,13 @@ def commit_failover(
         OSError: The failover cannot be recorded.
     """
     with lock_store(store_dir):
-        stored_vm = find_vm(store_dir, vm)
+        stored_vm = summarize_vm(store_dir, vm)
         if stored_vm is None or stored_vm.newest is None:
             raise PointsError(f"{vm!r} has no complete recovery point to start from")
         if stored_vm.failover is not None and start in (None, stored_vm.failover.start):
             return stored_vm.failover
         point_name = stored_vm.newest.path.name if point is None else point
-        if point_name not in {each.path.name for each in stored_vm.points}:
+        if find_point(store_dir, vm, point_name) is None:
             raise PointsError(f"{vm!r} has no recovery point {point_name!r}")
         previous = stored_vm.failover
         is_superseded = (
@@ -215,4 +284,6 @@ def delete_point(store_dir: Path, vm: str, name: str) -> None:
 
 def delete_vm(store_dir: Path, vm: str) -> None:
     """Delete a VM with all its recovery points. Raises OSError."""
+    # Otherwise, an entry from before its first sync would be listed again.
+    pending_vms.remove_stored(store_dir)
     remove_directory(vm_directory(store_dir, vm))

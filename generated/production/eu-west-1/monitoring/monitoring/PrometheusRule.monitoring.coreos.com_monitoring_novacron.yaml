@@ -316,8 +316,8 @@ spec:
           CLUSTER=eu-west-1; kubectl --context $CLUSTER exec novacron-dwcp-store-0 -n novacron -c dwcp-network -- curl -s localhost:9101/points
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-vm-copy-late.md
     - alert: NovaCronVmCopyMissing
-      expr: max by (vm) (novacron_dwcp_vm_copies{job=~"novacron-dwcp-network|novacron-dwcp-store"}) == 0
-      for: 1d
+      expr: max by (vm) (novacron_dwcp_vm_copies{job=~"novacron-dwcp-network|novacron-dwcp-store"}) == 0 and on (vm) (novacron_dwcp_vm_copy_missing_info{job=~"novacron-dwcp-network|novacron-dwcp-store"} or max by (vm) (max_over_time(novacron_dwcp_vm_copies{job=~"novacron-dwcp-network|novacron-dwcp-store"}[1d])) == 0 and on (vm) last_over_time(novacron_dwcp_vm_copies{job=~"novacron-dwcp-network|novacron-dwcp-store"}[1h] offset 1d))
+      for: 15m
       labels:
         severity: warning
         environment: production
@@ -325,7 +325,7 @@ spec:
       annotations:
         summary: A VM has no recovery point in this region
         description: |-
-          VM {{ $labels.vm }} has had no complete recovery point for a day. It cannot be failed over to this region.
+          VM {{ $labels.vm }} has no complete recovery point, so it cannot be failed over to this region. {{ with printf `novacron_dwcp_vm_copy_missing_info{vm=%q}` $labels.vm | query }}The last sync failed: {{ . | first | label "reason" }}{{ else }}No sync has completed for a day.{{ end }}
           CLUSTER=eu-west-1; kubectl --context $CLUSTER exec novacron-dwcp-store-0 -n novacron -c dwcp-network -- curl -s localhost:9101/points
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-vm-copy-missing.md
     - alert: NovaCronVmCopyDamaged
