@@ -23,7 +23,7 @@ from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
 from charts_py.contract.processes import commands
 from charts_py.contract.settings.dwcp import Recovery
-from dwcp_runtime.node_agent import confinement
+from dwcp_runtime.node_agent import confinement, volume_deadline
 from dwcp_runtime.node_agent.admin_access import AccessPolicy
 from dwcp_runtime.node_agent.data_directory import DataDirectory
 from dwcp_runtime.node_agent.file_routes import FileRoutes
@@ -124,9 +124,14 @@ class AdminServer:
         _, live, ready = ports.HEALTH_PATHS[names.DWCP]
         app = web.Application(
             client_max_size=MAX_BODY_BYTES,
-            middlewares=[*traced_requests.middlewares(), _errors_as_json, self._check_host],
+            middlewares=[
+                *traced_requests.middlewares(),
+                _errors_as_json,
+                self._check_host,
+                volume_deadline.middleware(self._volume_silence),
+            ],
         )
-        app.on_response_prepare.append(_set_server_header)
+        app.on_response_prepare.extend([_set_server_header, volume_deadline.on_response_prepare])
         data_dir = DataDirectory(root=root)
         transfers = TransferRoutes(
             self._transfers, data_dir, peers=peers, authorize=self._authorize, read_body=self._read_body

@@ -11,6 +11,7 @@ from dwcp_runtime.transport.query.client import QueryClient
 from dwcp_runtime.transport.query.server import QueryServer
 from dwcp_runtime.transport.receive import stall_reporter
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
+from dwcp_runtime.transport.wire.errors import DwcpError
 from tests.dwcp import processes
 from tests.dwcp.processes import ReceiverProcess, SenderProcess
 from tests.dwcp.small_volume import MIB, frozen, volume
@@ -82,7 +83,7 @@ async def test_removal_gives_up(volume):
     (volume / "file").touch()
     async with receiving(volume) as ends:
         ends.receiver.on_ask = QueryServer(volume).serve
-        with frozen(volume), pytest.raises(ReceiverStalledError):
+        with frozen(volume), pytest.raises(DwcpError, match=r"not responded.*may still remove"):
             async with asyncio.timeout(processes.TIMEOUT_SECONDS):
                 await QueryClient(dial=ends.dial, peer="test", retry_timeout=5).query("remove", ["file"])
 
@@ -102,6 +103,9 @@ async def test_sync_closes_its_snapshot_and_the_store_reports_its_volume(
                 async with asyncio.timeout(processes.TIMEOUT_SECONDS):
                     await protector.sync()
             assert not vm.open_views
+            with pytest.raises(ReceiverStalledError):
+                await protector.sync()
+            assert vm.view_count == 2
             status, body = await admin_request(agent.admin.port, "GET", "/ready")
             assert (status, "volume has not responded" in body["reason"]) == (503, True)
             assert "volume-stalled" in caplog.messages

@@ -40,8 +40,8 @@ _EXIT_CODES: Final = (
     ),
     ExitCode(
         exit_codes.UNREACHABLE,
-        "the VM is off and gets no new recovery point, the VM is migrating, or the receiver is "
-        "unreachable; try again",
+        "the VM is off and gets no new recovery point, the VM is migrating, the host has too little scratch "
+        "space, or the receiver is unreachable; try again",
     ),
     exit_codes.REFUSED,
     exit_codes.NO_SPACE,

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_negotiate
-from dwcp_runtime.transport.connection.patience import Patience
+from dwcp_runtime.transport.connection.patience import Patience, ReceiverStalledError
 from dwcp_runtime.transport.removal import Tree
 from dwcp_runtime.transport.send.retry import Retry
 from dwcp_runtime.transport.wire.capabilities import Capability, Offer
@@ -79,6 +79,11 @@ class QueryClient:
         try:
             await connection.send(Ask(body=json.dumps(query)))
             await _receive(connection, self.peer, Patience(self.retry_timeout, self.peer), result)
+        except ReceiverStalledError as error:
+            if "remove" not in query:
+                raise
+            message = f"{error.message}. The receiver may still remove the files when its volume responds"
+            raise DwcpError(error.code, message) from error
         finally:
             connection.channel.close()
 

@@ -18,6 +18,7 @@ from typing import Final, NoReturn, TypeVar
 from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.frame_connection import negotiate
+from dwcp_runtime.transport.connection.patience import ReceiverStalledError
 from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.first_error import as_dwcp_error, first_error
 from dwcp_runtime.transport.progress import Progress
@@ -294,6 +295,8 @@ class Protector:
     uuid: str | None = None
     """The VM's UUID, if it is known. It may come from the last view of an earlier process."""
     _is_announced: bool = False
+    _stall: ReceiverStalledError | None = None
+    """The error of the last sync if the receiver's volume hung, until the volume responds again."""
 
     def progress(self) -> Progress | None:
         return self._sender.progress() if self._sender else None
@@ -318,6 +321,10 @@ class Protector:
         self._receiver_takes_reports = False
         try:
             return await self._sync_or_raise_sync_error()
+        except ReceiverStalledError as error:
+            # The receiver could not record a report.
+            self._stall = error
+            raise
         except SYNC_ERRORS as error:
             report = report_for(error, vm=self.settings.vm, uuid=self.uuid, is_first=not self._has_synced())
             if report is not None and self._receiver_takes_reports:
@@ -345,6 +352,14 @@ class Protector:
                 return True
         return False
 
+    async def _raise_if_still_stalled(self) -> None:
+        """Spare the VM another snapshot. The receiver acknowledges a report only if its volume responds."""
+        if self._stall is not None and not await self._report(
+            announcement(vm=self.settings.vm, uuid=self.uuid)
+        ):
+            raise self._stall.with_traceback(None)
+        self._stall = None
+
     async def _sync_or_raise_sync_error(self) -> SyncResult:
         try:
             return await self._connect_and_sync()
@@ -366,6 +381,7 @@ class Protector:
             capabilities = await self._connect(line)
             self._receiver_takes_reports = Capability.SYNC_REPORTS in capabilities
             if self._receiver_takes_reports:
+                await self._raise_if_still_stalled()
                 # Opening the view may hang, or this process may be killed.
                 await self.announce()
             optional = capabilities & (Capability.UUID | Capability.RETENTION)
