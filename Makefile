@@ -273,6 +273,10 @@ bench-dwcp: $(ENV) ## Benchmark dwcp against scp, rsync and zstd, as root (WAN=t
 bench-vm: $(ENV) ## Benchmark VM replication and failover, as root (WAN=tool if the kernel lacks netem)
 	$(BIN)/python -m bench.vm --write $(if $(WAN),--wan '$(WAN)') $(BENCH_OPTIONS)
 
+.PHONY: bench-vm-listing
+bench-vm-listing: $(ENV) ## Benchmark the VM list and the boot order with 200 VMs and a day of history each
+	$(BIN)/python -m bench.vm_listing --write $(BENCH_OPTIONS)
+
 .PHONY: bench-acp
 bench-acp: $(ENV) ## Benchmark the consensus API against etcd, as root (WAN=tool if the kernel lacks netem)
 	$(BIN)/python tools/build.py bench-acp
