@@ -21,13 +21,9 @@ from dwcp_runtime.transport import path_confinement
 from dwcp_runtime.transport.file_version import tag
 from dwcp_runtime.transport.path_confinement import PathRefusedError, Place
 from dwcp_runtime.transport.receive.replace_guard import Provenance, read_provenance
-from dwcp_runtime.transport.target_name import RECEIVER_DIR
 from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR
 
 MAX_LISTED_FILES: Final = 1000
-
-_RESERVED_DIRS: Final = frozenset({f"{RECEIVER_DIR}/", f"{POINTS_DIR}/"})
-"""Directories that hold the agent's internal files and recovery points. They are not listed."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -92,9 +88,14 @@ class DataDirectory:
             # The file was deleted in the meantime.
             raise self._not_found(f"name: {name!r} does not exist") from None
 
+    def is_in_recovery_points(self, name: str) -> bool:
+        """Return whether a name starts with any spelling of the directory for recovery points."""
+        parts = Path(name).parts
+        return bool(parts) and path_confinement.reserved_name(self.root, parts[0]) == POINTS_DIR
+
     def listed_path(self, name: str) -> Path:
         """Return the path of a file that `files` would list. Raises HttpError for any other name."""
-        if Path(name).parts[:1] == (POINTS_DIR,):
+        if self.is_in_recovery_points(name):
             raise not_found(
                 f"name: {name!r} is part of a VM's recovery point",
                 "access recovery points by the name of their VM",
@@ -156,14 +157,14 @@ class DataDirectory:
                     if entry.is_dir(follow_symlinks=False)
                     else directory + entry.name
                     for entry in entries
+                    if directory or path_confinement.reserved_name(self.root, entry.name) is None
                 ]
         except OSError:
             return []
         return sorted(
             name
             for name in names
-            if name not in _RESERVED_DIRS
-            and (name > after or (name.endswith("/") and after.startswith(name)))
+            if (name > after or (name.endswith("/") and after.startswith(name)))
             and (name.startswith(prefix) or (name.endswith("/") and prefix.startswith(name)))
         )
 

@@ -7,6 +7,7 @@ from dwcp_runtime.node_agent import data_directory
 from dwcp_runtime.node_agent.data_directory import DataDirectory
 from dwcp_runtime.node_agent.transfer_request import TransferRequest
 from dwcp_runtime.process.http_error import HttpError
+from tests.fakes import file_systems
 
 
 @pytest.fixture
@@ -132,3 +133,20 @@ def test_upload_cannot_exclude_the_vms_from_the_backup(data_dir):
     (data_dir.root / "recovery-points").mkdir(exist_ok=True)
     assert data_dir.destination(data_dir.root / ".kopiaignore") is None
     assert data_dir.destination(data_dir.root / "vm/.kopiaignore") == ("vm", ".kopiaignore")
+
+
+@pytest.mark.slow
+@pytest.mark.needs("fusermount")
+@pytest.mark.parametrize("name", ["Recovery-Points/disk", ".DWCP/disk"])
+def test_other_spelling_of_a_reserved_directory_is_hidden_and_refused(tmp_path, name):
+    data_dir = DataDirectory(root=tmp_path / "data")
+    with file_systems.folding(data_dir.root, "case"):
+        path = data_dir.root / name
+        assert data_dir.destination(path) is None
+        path.parent.mkdir()
+        path.write_bytes(b"x")
+        assert data_dir.files("") == []
+        with pytest.raises(HttpError):
+            data_dir.listed_path(name)
+        with pytest.raises(HttpError):
+            data_dir.resolve_request(make_request(name))

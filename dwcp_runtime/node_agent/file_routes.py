@@ -165,7 +165,7 @@ class FileRoutes:
             parts = components(name)
         except DwcpError as error:
             raise bad_request(f"name: {error.message}", "a relative path") from None
-        if parts[0] == POINTS_DIR:
+        if await asyncio.to_thread(self._data_dir.is_in_recovery_points, name):
             raise bad_request(f"name: {POINTS_DIR}/ is reserved for VM recovery points", "use another name")
         if "Content-Range" in request.headers:
             raise bad_request("partial uploads are not supported", "upload the complete file")

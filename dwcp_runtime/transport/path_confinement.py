@@ -1,17 +1,19 @@
 """Confine paths to the directory that a receiver serves.
 
 A path is always checked by where it points after all symlinks are resolved, never by how it is spelled.
+`reserved_name` decides which spellings of a reserved name are reserved too.
 """
 
 from __future__ import annotations
 
 import os
-import unicodedata
-from collections.abc import Sequence
+import tempfile
+from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Final
 
 from dwcp_runtime.process import path_checks
+from dwcp_runtime.transport.spelling import similarity_key
 from dwcp_runtime.transport.target_name import RECEIVER_DIR, RECOVERY_POINTS_DIR
 
 Place = tuple[str, ...]
@@ -23,7 +25,7 @@ RESERVED_NAMES: Final = frozenset({RECEIVER_DIR, RECOVERY_POINTS_DIR})
 BACKUP_CONTROL_FILES: Final = (".kopiaignore", "CACHEDIR.TAG")
 """Velero's Kopia uploader obeys these files. In the top directory, either one can exclude all VMs."""
 
-_UPPERCASE_RECEIVER_DIR: Final = RECEIVER_DIR.upper()
+_RESERVED_BY_KEY: Final = {similarity_key(name): name for name in (*RESERVED_NAMES, *BACKUP_CONTROL_FILES)}
 
 
 class PathRefusedError(Exception):
@@ -41,8 +43,19 @@ def resolve_within(root: Path, parts: Sequence[str]) -> Place:
         raise PathRefusedError("a symlink in the path points outside the receiver's directory")
     place = Path(real_path).relative_to(root).parts
     if is_reserved(root, place):
-        raise PathRefusedError("a symlink in the path points to the receiver's internal files")
+        raise PathRefusedError(reserved_reason(root, parts, place))
     return place
+
+
+def reserved_reason(root: Path, requested: Sequence[str], place: Place) -> str:
+    """Return the reason for refusing the path `requested`, which resolves to the reserved `place`."""
+    if (
+        requested
+        and requested[0] == place[0]
+        and (name := reserved_name(root, place[0])) not in (None, place[0])
+    ):
+        return f"the receiver's file system treats {place[0]} as {name}, which is reserved; use another name"
+    return "a symlink in the path points to the receiver's internal files"
 
 
 def check_open(root: Path, file: int, path: str) -> None:
@@ -59,7 +72,7 @@ def check_keeps_backup(root: Path, place: Place) -> None:
     """Raise PathRefusedError if a new file at this resolved path could exclude VMs from the backup."""
     if (
         len(place) == 1
-        and place[0] in BACKUP_CONTROL_FILES
+        and _spelled_name(root, place[0], BACKUP_CONTROL_FILES) is not None
         and path_checks.is_dir(root / RECOVERY_POINTS_DIR)
     ):
         raise PathRefusedError(
@@ -68,11 +81,28 @@ def check_keeps_backup(root: Path, place: Place) -> None:
         )
 
 
+def reserved_name(root: Path, name: str) -> str | None:
+    """Return the reserved name that `name` spells in the top directory, or None. Blocks.
+
+    The file system decides, so `Recovery-Points` is reserved on exFAT and an ordinary name on ext4.
+    """
+    return _spelled_name(root, name, RESERVED_NAMES)
+
+
+def listed_name(root: Path, reserved: str) -> str:
+    """Return the spelling under which the top directory lists a reserved name."""
+    try:
+        names = os.listdir(root)  # noqa: PTH208 - Path is slow for many names
+    except OSError:
+        return reserved
+    return next((name for name in names if reserved_name(root, name) == reserved), reserved)
+
+
 def is_reserved(root: Path, place: Place) -> bool:
     """Return whether a resolved path is one of the receiver's reserved directories, or is inside one."""
     if not place:
         return False
-    if place[0] in RESERVED_NAMES:
+    if reserved_name(root, place[0]) is not None:
         return True
     reserved = {identity for name in RESERVED_NAMES if (identity := _identity(f"{root}/{name}"))}
     current = str(root)
@@ -81,12 +111,28 @@ def is_reserved(root: Path, place: Place) -> bool:
         identity = _identity(current)
         if identity is None:
             break
-        # A file system may accept several spellings of a directory's name, and a mount can expose it at
-        # another path.
+        # A mount, a symlink or a short name such as RECOVE~1 can expose the directory at another path.
         if identity in reserved:
             return True
-    # A reserved directory that does not exist yet would be created under the other spelling.
-    return _casefolded(place[0]) in RESERVED_NAMES and _is_case_insensitive(root)
+    return any(_is_in_link_target(root, place, name) for name in RESERVED_NAMES)
+
+
+def _is_in_link_target(root: Path, place: Place, name: str) -> bool:
+    """Return whether the top-level `name` is a symlink, and `place` is in any spelling of its target."""
+    if not os.path.islink(f"{root}/{name}"):  # noqa: PTH114 - runs per directory, and Path is slower
+        return False
+    real_path = Path(os.path.realpath(root / name))
+    target = real_path.relative_to(root).parts if real_path.is_relative_to(root) else ()
+    return 0 < len(target) <= len(place) and all(
+        _is_same_name(root.joinpath(*target[:depth]), place[depth], part) for depth, part in enumerate(target)
+    )
+
+
+def _spelled_name(root: Path, name: str, among: Collection[str]) -> str | None:
+    similar = _RESERVED_BY_KEY.get(similarity_key(name))
+    return (
+        similar if similar is not None and similar in among and _is_same_name(root, name, similar) else None
+    )
 
 
 def _identity(path: str) -> tuple[int, int] | None:
@@ -97,14 +143,28 @@ def _identity(path: str) -> tuple[int, int] | None:
     return status.st_dev, status.st_ino
 
 
-def _casefolded(name: str) -> str:
-    """Normalize a name as a case-insensitive file system does; see utf8_strncasecmp in Linux."""
-    if name.isascii():
-        return name.lower()
-    visible = (each for each in unicodedata.normalize("NFKD", name) if unicodedata.category(each) != "Cf")
-    return "".join(visible).casefold()
+def _is_same_name(directory: Path, name: str, other: str) -> bool:
+    """Return whether two names refer to one entry of `directory`, or would once it is created.
 
-
-def _is_case_insensitive(root: Path) -> bool:
-    identity = _identity(f"{root}/{RECEIVER_DIR}")
-    return identity is not None and identity == _identity(f"{root}/{_UPPERCASE_RECEIVER_DIR}")
+    Inode numbers cannot show this, because FUSE and SMB mounts can assign one to each spelling.
+    """
+    if name == other:
+        return True
+    if similarity_key(name) != similarity_key(other):
+        return False
+    # Check `other` twice, because the receiver may be creating it right now.
+    other_existed = os.path.lexists(directory / other)
+    name_exists = os.path.lexists(directory / name)
+    other_exists = os.path.lexists(directory / other)
+    if other_existed == other_exists != name_exists:
+        return False
+    try:
+        if name_exists and other_exists:
+            return not {name, other}.issubset(os.listdir(directory))  # noqa: PTH208 - only names are needed
+        scratch = directory / RECEIVER_DIR if path_checks.is_dir(directory / RECEIVER_DIR) else directory
+        with tempfile.TemporaryDirectory(dir=scratch, ignore_cleanup_errors=True) as empty:
+            Path(empty, other).mkdir()
+            return os.path.lexists(Path(empty, name))
+    except OSError:
+        # The file system gave no answer, so protect the reserved name.
+        return True

@@ -42,17 +42,18 @@ def test_symlinks_within_the_root_are_followed(root):
     assert path_confinement.resolve_within(root, ["lk-2"]) == ()
 
 
-def test_case_variant_of_reserved_directory_is_reserved_on_case_insensitive_fs(root, monkeypatch):
-    assert not path_confinement.is_reserved(root, ("Recovery-Points",))
-    # Simulate a case-insensitive file system.
-    stat = os.stat
-    monkeypatch.setattr(os, "stat", lambda path, **options: stat(str(path).lower(), **options))
-    lower = root.parent / "served"
-    assert path_confinement.is_reserved(lower, ("Recovery-Points", "web"))
-    (root / "recovery-points").rename(root / "gone")
-    for name in ("Recovery-Points", "recovery-point\N{LATIN SMALL LETTER LONG S}", "re\u200dcovery-points"):
-        assert path_confinement.is_reserved(lower, (name,))
-    assert not path_confinement.is_reserved(lower, ("Photos",))
+@pytest.mark.parametrize("name", ["Recovery-Points", "recovery-points.", ".DWCP", "cachedir.tag"])
+@pytest.mark.parametrize("existing", ["neither", "reserved", "similar", "both"])
+def test_similar_name_is_not_reserved_where_the_file_system_distinguishes_it(tmp_path, name, existing):
+    if existing in ("reserved", "both"):
+        for reserved in path_confinement.RESERVED_NAMES:
+            (tmp_path / reserved).mkdir()
+    if existing in ("similar", "both"):
+        (tmp_path / name).mkdir()
+    before = sorted(tmp_path.rglob("*"))
+    assert not path_confinement.is_reserved(tmp_path, (name,))
+    path_confinement.check_keeps_backup(tmp_path, (name,))
+    assert sorted(tmp_path.rglob("*")) == before
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="requires root to mount")

@@ -11,7 +11,7 @@ import os
 import stat
 import unicodedata
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Set
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -64,7 +64,8 @@ def match(lookups: Mapping[str, bytes], listed: Collection[str], local: Collecti
     """Find the entry of each unlisted name in one directory.
 
     Args:
-        lookups: The result for each unlisted name that exists at the receiver.
+        lookups: The result for each unlisted name that exists at the receiver. An excluded name gets only an
+            entry that no other name refers to, and never collides.
         listed: The names in the receiver's directory.
         local: The names in the sender's directory that no pattern excludes.
     """
@@ -74,7 +75,7 @@ def match(lookups: Mapping[str, bytes], listed: Collection[str], local: Collecti
         by_folded[_folded(os.fsencode(name))].append(name)
 
     result = Matches()
-    for name, found in sorted(lookups.items()):
+    for name, found in sorted(lookups.items(), key=lambda each: (each[0] not in local, each[0])):
         if found in (UNIDENTIFIED, REFUSED):
             similar = by_folded[_folded(os.fsencode(name))]
             if len(similar) != 1:
@@ -88,7 +89,7 @@ def match(lookups: Mapping[str, bytes], listed: Collection[str], local: Collecti
             # The entry was created after the listing, so it is not a candidate for removal.
             continue
         owner = stored if stored in local else result.respelled.setdefault(stored, name)
-        if owner != name:
+        if owner != name and name in local:
             result.colliding[name] = owner
     return result
 
@@ -113,6 +114,28 @@ def colliding_names(names: Iterable[bytes]) -> list[list[int]]:
     for index, name in enumerate(folded):
         groups[name].append(index)
     return [group for group in groups.values() if len(group) > 1]
+
+
+def similarity_key(name: str) -> str:
+    """Return a key that is equal for all names that a known file system treats as one entry.
+
+    Equal keys only show that the file system has to be asked. Linux's exFAT driver ignores trailing dots,
+    Windows also ignores trailing spaces, and ext4 with casefold can ignore invisible characters.
+    """
+    if not name.isascii():
+        decomposed = unicodedata.normalize("NFKD", name)
+        name = "".join(each for each in decomposed if unicodedata.category(each) != "Cf")
+    return name.upper().casefold().rstrip(". ")
+
+
+def similar_names(local: Set[str], listed: Set[str]) -> dict[str, list[str]]:
+    """Map each name that only the sender has to the similar names that only the receiver has, if any."""
+    by_key: dict[str, list[str]] = defaultdict(list)
+    for name in listed - local:
+        by_key[similarity_key(name)].append(name)
+    if not by_key:
+        return {}
+    return {name: by_key[key] for name in local - listed if (key := similarity_key(name)) in by_key}
 
 
 def _folded(name: bytes) -> bytes:

@@ -5,6 +5,7 @@ from dwcp_runtime.transport.spelling import (
     colliding_names,
     match,
     name_digest,
+    similarity_key,
 )
 
 
@@ -29,3 +30,14 @@ def test_unidentified_name_is_matched_only_with_a_single_similar_entry():
     lookups = {"a": UNIDENTIFIED, "bb": UNIDENTIFIED, "c": UNIDENTIFIED, "d": REFUSED}
     found = match(lookups, listed=["A", "Bb", "BB"], local=lookups)
     assert found == Matches(respelled={"A": "a"}, unidentified=["bb", "c"])
+
+
+def test_similarity_key_ignores_what_any_known_file_system_ignores():
+    names = (
+        "Recovery-Points",
+        "recovery-points. ",
+        "recovery-point\N{LATIN SMALL LETTER LONG S}",
+        "recovery-po\N{LATIN SMALL LETTER DOTLESS I}nts",
+        "re\u200dcovery-points",
+    )
+    assert {similarity_key(name) for name in names} == {"recovery-points"}

@@ -8,7 +8,7 @@ import json
 import os
 import stat
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.terminal import escape_line
@@ -105,6 +105,7 @@ async def _compare(
     local, response = await asyncio.gather(
         asyncio.to_thread(_local_files, listing, batch), client.query("list", names, digests=True)
     )
+    entries = await _in_local_spelling(client, response.entries, names, sources)
 
     def is_compared(name: str, mode: int) -> bool:
         """Return False for a remote entry that the patterns exclude or that another source path provides."""
@@ -115,7 +116,7 @@ async def _compare(
             and not exists_locally(name, sources, listing.filters)
         )
 
-    remote = {name: FileSummary(*rest) for name, *rest in response.entries if is_compared(name, rest[0])}
+    remote = {name: FileSummary(*rest) for name, *rest in entries if is_compared(name, rest[0])}
     for name in [name for name, file in remote.items() if name not in local and stat.S_ISDIR(file.mode)]:
         parent, _, basename = name.rpartition("/")
         prefixes[name] = f"{prefixes[parent]}{basename}/"
@@ -124,6 +125,33 @@ async def _compare(
                 remote[inner] = FileSummary(*rest)
                 prefixes[inner] = f"{prefixes[name]}{inner[len(name) + 1 :]}/"
     return find_differences(local, remote, attributes=listing.archive)
+
+
+async def _in_local_spelling(
+    client: QueryClient,
+    entries: Sequence[Sequence[Any]],
+    queried: Sequence[str],
+    sources: Sequence[SourcePath],
+) -> list[Sequence[Any]]:
+    """Rename each entry that the receiver lists under another spelling of a local name."""
+    from dwcp_runtime.transport.removal import group_by_directory, member_name, only_members
+    from dwcp_runtime.transport.send.source_names import SourceNames
+    from dwcp_runtime.transport.spelling import similar_names
+
+    remote = group_by_directory(only_members(entries, queried))
+    local = await asyncio.to_thread(SourceNames(sources).in_each, remote.keys() & set(queried))
+    stored: dict[str, str] = {}
+    for directory, local_names in local.items():
+        listed = {name.rpartition("/")[2] for name in remote[directory]}
+        for basename, similar in sorted(similar_names(local_names.names, listed).items()):
+            if len(similar) == 1:
+                stored[member_name(directory, basename)] = member_name(directory, similar[0])
+    if not stored:
+        return list(entries)
+    # A name that exists although it is not listed is another spelling of the similar entry.
+    existing = (await client.query("list", list(stored), itself=True)).entries
+    respelled = {stored[name]: name for name, *_ in existing if name in stored}
+    return [[respelled.get(name, name), *rest] for name, *rest in entries]
 
 
 def _local_files(listing: Listing, batch: Batch) -> dict[str, FileSummary]:

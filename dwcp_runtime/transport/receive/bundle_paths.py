@@ -39,15 +39,12 @@ class BundlePaths:
         parts = tuple(os.fsdecode(name).split("/"))
         if "" in parts or "." in parts or ".." in parts or b"\0" in name:
             raise PathRefusedError("the destination name is not valid")
-        if parts[0] == RECEIVER_DIR:
-            raise PathRefusedError(f"{RECEIVER_DIR} is reserved for the receiver")
-        if parts[0] == RECOVERY_POINTS_DIR:
-            raise PathRefusedError(
-                f"{RECOVERY_POINTS_DIR} is reserved for VM recovery points sent by `dwcp protect`"
-            )
         if len(parts) > 1 and self._open_parent is not None and self._open_parent[0] == parts[:-1]:
             return parts
+        self._check_top_name(parts[0])
         resolved = (*self.follow_links(parts[:-1]), parts[-1])
+        if len(resolved) == 1 and resolved != parts:
+            self._check_top_name(resolved[0])
         if (
             len(resolved) == 1
             and not self._is_link(resolved)
@@ -55,6 +52,15 @@ class BundlePaths:
         ):
             raise PathRefusedError("the name is an alias for the receiver's internal files")
         return resolved
+
+    def _check_top_name(self, name: str) -> None:
+        reserved = path_confinement.reserved_name(self._directory, name)
+        if reserved == RECEIVER_DIR:
+            raise PathRefusedError(f"{RECEIVER_DIR} is reserved for the receiver")
+        if reserved == RECOVERY_POINTS_DIR:
+            raise PathRefusedError(
+                f"{RECOVERY_POINTS_DIR} is reserved for VM recovery points sent by `dwcp protect`"
+            )
 
     def follow_links(self, parts: Place) -> Place:
         """Resolve all symlinks in `parts`. Raise `PathRefusedError` if that leads to a forbidden path."""

@@ -10,14 +10,10 @@ from pathlib import Path
 
 from dwcp_runtime.transport import directory_digest
 from dwcp_runtime.transport.bundle import ContentMode, Entry
-from dwcp_runtime.transport.path_confinement import RESERVED_NAMES, Place
+from dwcp_runtime.transport.path_confinement import Place, reserved_name
 from dwcp_runtime.transport.receive.attributes import AttributeSetter
 from dwcp_runtime.transport.receive.bundle_paths import BundlePaths
 from dwcp_runtime.transport.wire.frames import Outcome
-
-
-def _is_internal(name: str, is_directory: bool) -> bool:
-    return name in RESERVED_NAMES
 
 
 class DirectoryComparer:
@@ -75,7 +71,7 @@ class DirectoryComparer:
     def _open_for_digest(self, parts: Place) -> Iterator[tuple[str, Callable[[str, bool], bool] | None]]:
         """Yield the path under which `directory_digest` can read a directory, and the exclusion filter."""
         if not parts:
-            yield str(self._directory), _is_internal
+            yield str(self._directory), lambda name, _: reserved_name(self._directory, name) is not None
             return
         with self._paths.pin(parts) as file:
             yield f"/proc/self/fd/{file}", None

@@ -19,6 +19,7 @@ from typing import Final
 
 from dwcp_runtime.encoding.inventory import Inventory
 from dwcp_runtime.encoding.page_index import FileVersion
+from dwcp_runtime.transport.path_confinement import listed_name
 from dwcp_runtime.transport.target_name import INVENTORY_DIR, RECOVERY_POINTS_DIR
 
 MIN_SCAN_INTERVAL_SECONDS: Final = 5.0
@@ -125,6 +126,7 @@ class ImageIndexer:
         """Index one image at a time. A missing index costs bandwidth, but never correctness."""
         loop = asyncio.get_running_loop()
         state_dir = self._directory / INVENTORY_DIR
+        points_dir = await loop.run_in_executor(None, listed_name, self._directory, RECOVERY_POINTS_DIR)
         inventory = self.inventory = await loop.run_in_executor(
             None,
             partial(
@@ -133,7 +135,7 @@ class ImageIndexer:
                 state_dir,
                 max_pages=self._max_pages,
                 on_progress=self._raise_if_closed,
-                excluded_dir=RECOVERY_POINTS_DIR,
+                excluded_dir=points_dir,
             ),
         )
         self._loaded.set()

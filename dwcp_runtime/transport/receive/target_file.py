@@ -111,13 +111,16 @@ class TargetFile:
         if not self.path.is_relative_to(self._directory):
             raise self._bad_name_error("a symlink in the path points outside the receiver's directory")
         resolved = self.path.relative_to(self._directory).parts
+        if not resolved:
+            raise self._bad_name_error("a symlink in the path points to the receiver's internal files")
 
         # Only files that a `PointHandler` manages have such a name.
-        is_recovery_point = requested[0] == RECOVERY_POINTS_DIR and resolved[:1] != (RECEIVER_DIR,)
-        if not resolved or (
-            not is_recovery_point and path_confinement.is_reserved(self._directory, resolved)
-        ):
-            raise self._bad_name_error("a symlink in the path points to the receiver's internal files")
+        is_recovery_point = (
+            requested[0] == RECOVERY_POINTS_DIR
+            and path_confinement.reserved_name(self._directory, resolved[0]) != RECEIVER_DIR
+        )
+        if not is_recovery_point and path_confinement.is_reserved(self._directory, resolved):
+            raise self._bad_name_error(path_confinement.reserved_reason(self._directory, requested, resolved))
 
         with self._refusing():
             path_confinement.check_keeps_backup(self._directory, resolved)

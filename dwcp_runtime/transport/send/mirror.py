@@ -104,13 +104,17 @@ class MirrorPlanner:
                 return True
             return exists_locally(member_name(directory, basename), self._sources, self._filters)
 
-        unlisted = [
-            name
-            for directory in sorted(local)
-            for basename in local[directory].names
-            if (name := member_name(directory, basename)) not in remote[directory]
-            and is_included(directory, basename)
-        ]
+        unlisted: list[str] = []
+        for directory in sorted(local):
+            names = local[directory].names
+            listed = {name.rpartition("/")[2] for name in remote[directory]}
+            # An excluded name protects its entry too. It is sent only if it resembles a listed name.
+            similar = spelling.similar_names(names, listed)
+            unlisted += [
+                member_name(directory, basename)
+                for basename in sorted(names - listed)
+                if basename in similar or is_included(directory, basename)
+            ]
         lookups: dict[str, dict[str, bytes]] = {}
         for name, found in (await self._bundles.look_up(unlisted)).items():
             directory, _, basename = name.rpartition("/")

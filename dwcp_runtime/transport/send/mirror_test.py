@@ -294,3 +294,33 @@ async def test_receiver_refuses_to_remove_what_it_confirmed_to_an_older_sender(s
     (source / "file").unlink()
     assert await mirror_like_3_6_0(ends, source, {"there/File": None}) == {}
     assert contents(store) == []
+
+
+@pytest.mark.parametrize("store", ["exact", on_exfat(), on_fuse("case")], indirect=True)
+async def test_entry_is_kept_if_a_pattern_excludes_only_the_new_spelling(
+    request, store, ends, source, receiver_version
+):
+    write(source, {"keep.log": "new log", "cache/c": "new cache", "docs/a.log": "new a", "docs/b": "b"})
+    write(store, {"Keep.LOG": "log", "Cache/c": "cache", "Docs/A.LOG": "a", "gone": "gone"})
+    sender = await mirror(ends, source, exclude=["*.log", "cache"])
+    is_exact = request.node.callspec.params["store"] == "exact"
+    assert (contents(store), sender.skipped) == (["b"] if is_exact else ["a", "b", "cache", "log"], [])
+
+
+@ignoring_case
+async def test_excluded_name_does_not_collide_with_a_respelled_one(store, ends, source, receiver_version):
+    write(source, {"AB": "excluded", "ab": "sent"})
+    write(store, {"Ab": "old"})
+    assert (await mirror(ends, source, exclude=["AB"])).skipped == []
+    assert contents(store) == ["sent"]
+
+
+@pytest.mark.parametrize("store", [on_exfat(), on_fuse("case")], indirect=True)
+async def test_mirror_cannot_change_recovery_points_under_another_spelling(store, ends, source):
+    write(source, {"Recovery-Points/notes": "notes", "Recovery-Points/vm/disk": "junk", ".DWCP/x": "x"})
+    write(ends.directory, {"recovery-points/vm/disk": "sealed", "recovery-points/other/disk": "other"})
+    sender = await mirror(ends, (f"{source}/", ""))
+    assert contents(ends.directory / "recovery-points") == ["other", "sealed"]
+    assert not (ends.directory / ".dwcp/x").exists()
+    assert sender.skipped
+    assert all("is reserved" in each.reason for each in sender.skipped)
