@@ -106,6 +106,15 @@ async def _compare(
         asyncio.to_thread(_local_files, listing, batch), client.query("list", names, digests=True)
     )
     entries = await _in_local_spelling(client, response.entries, names, sources)
+    # A directory's own entry is in its parent's listing, which may belong to an earlier batch.
+    if parents := sorted(
+        {each.parent.name for each in batch.directories if each.parent}.difference(prefixes)
+    ):
+        siblings = await _in_local_spelling(
+            client, (await client.query("list", parents)).entries, parents, sources
+        )
+        subdirectories = {each.name for each in batch.directories if each.parent}
+        entries += [entry for entry in siblings if entry[0] in subdirectories]
 
     def is_compared(name: str, mode: int) -> bool:
         """Return False for a remote entry that the patterns exclude or that another source path provides."""

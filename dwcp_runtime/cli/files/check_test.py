@@ -1,4 +1,4 @@
-"""Tests of `dwcp check` after a rename that changes only the spelling."""
+"""Tests of the comparison that `dwcp check` makes with a receiver's listing."""
 
 from contextlib import nullcontext
 
@@ -49,3 +49,11 @@ async def test_respelled_entries_are_compared_only_where_case_is_ignored(tmp_pat
             **dict.fromkeys(["changed", "docs", "docs/a"], Difference.LOCAL_ONLY),
             **dict.fromkeys(["Changed", "Docs", "Docs/A", "Keep.LOG", "gone"], Difference.REMOTE_ONLY),
         }
+
+
+async def test_directory_is_found_if_its_parent_was_in_an_earlier_batch(tmp_path, monkeypatch):
+    monkeypatch.setattr("dwcp_runtime.transport.send.listing.BATCH_ENTRIES", 1)
+    write(tmp_path / "here", {"a/b/c": "c", "new/d": "d"})
+    write(tmp_path / "there/mirror", {"a/b/c": "c"})
+    found = await differences(tmp_path / "here", tmp_path / "there")
+    assert found == dict.fromkeys(["new", "new/d"], Difference.LOCAL_ONLY)
