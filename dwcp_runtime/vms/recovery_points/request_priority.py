@@ -12,8 +12,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-MAX_PAUSE_SECONDS: Final = 5.0
-"""For one piece of work, so that it continues even if requests never stop."""
+MAX_PAUSE_SECONDS: Final = 20.0
+"""For one piece of work, so that a sync continues well within its timeout even if requests never stop."""
 
 _serving_threads: Final[set[int]] = set()
 _changed: Final = threading.Condition()
