@@ -133,8 +133,8 @@ def remove(root: Path, names: Sequence[str], refusals: Refusals, *, deep: bool) 
     """Remove files and partial transfers, and with `deep` also directories. Return the number removed."""
 
     def remove_one(places: BundlePaths, name: str) -> int:
-        had_stage = _remove_stage(stage_path(root, name))
         place = places.resolve(os.fsencode(name))
+        had_stage = _remove_stage(stage_path(root, name))
         status = places.lstat(place)
         if status is None:
             if not had_stage:

@@ -3,6 +3,7 @@ import os
 import pytest
 
 from dwcp_runtime.transport.query import remote_listing
+from dwcp_runtime.transport.receive.staging import stage_path
 
 
 @pytest.fixture
@@ -48,3 +49,12 @@ def test_non_utf8_names_are_listed_and_removed(root):
     (root / os.fsdecode(b"out/caf\xe9")).touch()
     (name,), _ = list_names(root, "out")
     assert (remote_listing.remove(root, [name], [], deep=False), list_names(root, "out")) == (1, ([], []))
+
+
+def test_refused_removal_keeps_the_partial_transfer_of_a_recovery_point(root):
+    name, refusals = "recovery-points/web/next/vda.raw", []
+    part, journal = (stage_path(root, name).with_suffix(suffix) for suffix in (".part", ".journal"))
+    part.touch()
+    journal.touch()
+    assert remote_listing.remove(root, [name], refusals, deep=False) == 0
+    assert (len(refusals), part.exists(), journal.exists()) == (1, True, True)
