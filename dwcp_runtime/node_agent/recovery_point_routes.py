@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, suppress
 from datetime import UTC, datetime
@@ -169,23 +169,29 @@ class RecoveryPointRoutes:
     def _list_vms(self, after: str, progress: dict[str, SyncProgress]) -> dict[str, Any]:
         now = datetime.now(UTC)
         metadata = vm_metadata.read_all(self._directory)
+        pending = pending_vms.by_listed_name(self._directory, metadata)
 
         def describe(stored_vm: StoredVm) -> dict[str, Any]:
-            return self._summary(stored_vm, progress.get(stored_vm.vm), metadata, now)
+            return self._summary(stored_vm, progress.get(stored_vm.vm), metadata, pending, now)
 
-        entries = list(islice(self._entries(describe, metadata, after), MAX_LISTED_VMS))
+        entries = list(islice(self._entries(describe, metadata, pending, after), MAX_LISTED_VMS))
         last_drill = recovery_point_json.describe_drill(self._directory)
         capacity = capacity_report.capacity(self._directory)
         return {"machines": entries} | capacity | ({"drill": last_drill} if last_drill else {})
 
     def _summary(
-        self, stored_vm: StoredVm, progress: SyncProgress | None, metadata: MetadataByHandle, now: datetime
+        self,
+        stored_vm: StoredVm,
+        progress: SyncProgress | None,
+        metadata: MetadataByHandle,
+        pending: Mapping[str, ListedVm],
+        now: datetime,
     ) -> dict[str, Any]:
         peers = self._peers()
         duplicate = None
         if stored_vm.vm in metadata:
             duplicate = explain_duplicate(stored_vm.vm, metadata, lambda owner: peers.owner(owner).names)
-        replacement = find_replacement(self._directory, stored_vm.vm, metadata)
+        replacement = find_replacement(self._directory, stored_vm.vm, metadata, pending)
         summary = recovery_point_json.describe_vm(stored_vm, progress, duplicate, replacement, now)
         return summary | capacity_report.retention(self._directory, stored_vm)
 
@@ -196,10 +202,11 @@ class RecoveryPointRoutes:
         all_points = request.query.get("points") != "false"
         progress = sync_progress_by_vm(self._transfers()).get(vm)
         metadata = await asyncio.to_thread(vm_metadata.read_all, self._directory)
+        all_pending = await asyncio.to_thread(pending_vms.by_listed_name, self._directory, metadata)
 
         def describe(stored_vm: StoredVm) -> dict[str, Any]:
             points = recovery_point_json.describe_points(stored_vm, now) if all_points else {}
-            return self._summary(stored_vm, progress, metadata, now) | points
+            return self._summary(stored_vm, progress, metadata, all_pending, now) | points
 
         described = await asyncio.to_thread(self._entry, vm, pending, describe, all_points=all_points)
         if described is None:
@@ -215,7 +222,9 @@ class RecoveryPointRoutes:
         """
         self._authorize(request)
         vm = request.match_info["vm"]
-        if (pending := await self._locate_vm(vm)) is not None:
+        pending = await self._locate_vm(vm)
+        await self._modify(lambda: pending_vms.keep_listed_names(self._directory))
+        if pending is not None:
             await self._modify(lambda: pending_vms.remove(pending))
             logs.event(_log, "pending-vm-deleted", vm=vm, remote=request.remote)
             return web.Response(status=HTTPStatus.NO_CONTENT)
@@ -409,20 +418,21 @@ class RecoveryPointRoutes:
     def _boot_order(self, progress: dict[str, SyncProgress]) -> dict[str, Any]:
         now, settings = datetime.now(UTC), self._recovery_settings()
         metadata, ordered = vm_metadata.read_all(self._directory), []
+        pending = pending_vms.by_listed_name(self._directory, metadata)
         superseded = set()
 
         def describe(stored_vm: StoredVm) -> dict[str, Any]:
             entry = recovery_point_json.describe_boot_order(
                 stored_vm, progress.get(stored_vm.vm), settings, now
             )
-            replacement = find_replacement(self._directory, stored_vm.vm, metadata)
+            replacement = find_replacement(self._directory, stored_vm.vm, metadata, pending)
             if replacement is None:
                 return entry
             if replacement.is_certain:
                 superseded.add(stored_vm.vm)
             return entry | {"point": None, "age": None, "is_latest": False, "why": str(replacement)}
 
-        for entry in self._entries(describe, metadata):
+        for entry in self._entries(describe, metadata, pending):
             if entry["name"] in superseded:
                 continue
             # A VM that is stored twice because its metadata is unreadable must start only once.
@@ -454,10 +464,13 @@ class RecoveryPointRoutes:
             raise bad_request(f"invalid request body: {error}", message) from None
 
     def _entries(
-        self, describe: Callable[[StoredVm], dict[str, Any]], metadata: MetadataByHandle, after: str = ""
+        self,
+        describe: Callable[[StoredVm], dict[str, Any]],
+        metadata: MetadataByHandle,
+        pending: Mapping[str, ListedVm],
+        after: str = "",
     ) -> Iterator[dict[str, Any]]:
         """Describe the stored and pending VMs in order of name. A VM that is deleted meanwhile is skipped."""
-        pending = pending_vms.by_listed_name(self._directory, metadata)
         names = sorted(vm for vm in (*metadata, *pending) if vm > after)
         return filter(None, (self._entry(vm, pending.get(vm), describe) for vm in names))
 

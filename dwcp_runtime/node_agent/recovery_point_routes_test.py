@@ -1,6 +1,7 @@
 import asyncio
 import json
 from urllib.parse import quote
+from uuid import UUID
 
 import pytest
 
@@ -148,3 +149,25 @@ async def test_listing_and_failover_requests_do_not_read_all_recovery_points(ser
     for path in (POINT, f"{POINT}/vda"):
         assert (await server.request("GET", f"/points/web-1/{path}"))[0] == 200
     assert (await server.request("POST", "/points/web-1/takeover", json={"by": "ann"}))[0] == 200
+
+
+async def test_pending_successor_blocks_the_failover_of_the_old_vm_until_it_is_deleted(server, store):
+    owner = owner_of("kvm-1", (), ())
+    store.seal(vm=store.expect("db", uuid=str(UUID(int=1)), owner=owner))
+    report = SyncReport(vm="db", uuid=str(UUID(int=2)), error="the snapshot failed")
+    failed_attempt.record_report(store.directory, report, owner, max_vms=9)
+    assert (await server.request("GET", "/points"))[1]["machines"][0]["superseded_by"] == "db@kvm-1"
+    assert (await server.request("GET", "/points/db"))[1]["superseded_by"] == "db@kvm-1"
+    assert [each["point"] for each in (await server.request("GET", "/recovery"))[1]["machines"]] == [None] * 2
+    assert (await server.request("GET", f"/points/db/{POINT}"))[0] == 200
+    assert (await server.request("DELETE", "/points/db@kvm-1"))[0] == 204
+    assert [each["point"] for each in (await server.request("GET", "/recovery"))[1]["machines"]] == [POINT]
+
+
+async def test_repeated_deletion_spares_another_hosts_pending_namesake(server, store):
+    store.seal(vm=store.expect("web", owner=owner_of("kvm-2", (), ())))
+    report = SyncReport(vm="web", error="the snapshot failed")
+    for status in (204, 404):
+        failed_attempt.record_report(store.directory, report, owner_of("kvm-1", (), ()), max_vms=9)
+        assert (await server.request("DELETE", "/points/web"))[0] == status
+    assert (await server.request("GET", "/points/web@kvm-1"))[0] == 200

@@ -36,6 +36,8 @@ class SyncReport:
     off: bool = False
     """True if the VM is known to be shut off on this host."""
     final: FinalPointQuery | None = None
+    host: str | None = None
+    """The host's name in the records of its recovery points. Releases up to 3.6.0 omit it."""
 
 
 @dataclass(frozen=True)

@@ -43,6 +43,9 @@ class Vm(FakeVm):
         super().__init__(uuid=uuid, vda=MIN_BLOCK)
         self.stopped, self.error = stopped, None
 
+    async def read_uuid(self):
+        return self.uuid
+
     @asynccontextmanager
     async def view(self, checkpoint_id, *, since):
         if self.error is not None:
@@ -246,3 +249,11 @@ async def test_host_that_has_never_run_a_stored_vm_neither_adds_nor_withdraws_a_
     await fail(store, vm, tmp_path)
     await fail(store, vm, standby, VmUnavailableError("libvirt has no such VM"))
     assert (reason(store), pending(store)) == ("the last sync failed: the snapshot failed", {})
+
+
+@pytest.mark.parametrize("state", [".", "empty"])
+async def test_failed_first_sync_of_a_rebuilt_vm_is_not_attributed_to_its_predecessor(store, tmp_path, state):
+    (tmp_path / state).mkdir(exist_ok=True)
+    await sync(store, Vm(), tmp_path)
+    await fail(store, Vm(str(UUID(int=2))), tmp_path / state)
+    assert (reason(store), pending(store)) == (None, {"web-1@kvm-1": str(SNAPSHOT_FAILED)})

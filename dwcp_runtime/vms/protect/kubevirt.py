@@ -65,6 +65,9 @@ class KubeVirtVm:
 
     request: SnapshotJob
 
+    async def read_uuid(self) -> str | None:
+        return self.request.uuid
+
     @asynccontextmanager
     async def view(self, _checkpoint_id: str, *, since: str | None) -> AsyncIterator[PointInTimeView]:
         """See `ReplicationSource`. Volume snapshots have no changed block tracking."""

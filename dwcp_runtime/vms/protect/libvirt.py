@@ -89,6 +89,9 @@ class LibvirtVm:
         self.prefix = f"{PREFIX}{key}-"
         self._known_keys = known_keys
 
+    async def read_uuid(self) -> str | None:
+        return (await virsh("domuuid", self.name)).strip()
+
     @asynccontextmanager
     async def view(self, checkpoint_id: str, *, since: str | None) -> AsyncIterator[PointInTimeView]:
         inspection = await self._inspect(checkpoint_id, since)

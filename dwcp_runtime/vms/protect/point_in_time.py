@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Protocol
+from typing import Protocol, runtime_checkable
 
 from dwcp_runtime.vms.protect.nbd import Extent
 
@@ -91,3 +91,11 @@ class ReplicationSource(Protocol):
             RetryableError: The VM cannot be viewed at the moment.
             PermanentError: The VM's configuration or its host does not support views.
         """
+
+
+@runtime_checkable
+class IdentifiableSource(Protocol):
+    """A `ReplicationSource` that knows the VM's UUID even if it cannot provide a view."""
+
+    async def read_uuid(self) -> str | None:
+        """Return the UUID that a view would have now. Raises VmError or OSError."""

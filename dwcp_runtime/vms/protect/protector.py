@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Final, NoReturn, TypeVar
 
@@ -37,7 +38,7 @@ from dwcp_runtime.vms.protect import remembered_settings
 from dwcp_runtime.vms.protect.disk_source import DigestCache, DiskSource, KnownBlocks, TextSource
 from dwcp_runtime.vms.protect.failure_report import announcement, report_for
 from dwcp_runtime.vms.protect.final_point import FinalPoint
-from dwcp_runtime.vms.protect.point_in_time import PointInTimeView, ReplicationSource
+from dwcp_runtime.vms.protect.point_in_time import IdentifiableSource, PointInTimeView, ReplicationSource
 from dwcp_runtime.vms.protect.remembered_settings import RememberedSettings
 from dwcp_runtime.vms.protect.state_directory import companion_file
 from dwcp_runtime.vms.protect.tracking_check import Mismatch, Position, compare_slices
@@ -326,16 +327,32 @@ class Protector:
             self._stall = error
             raise
         except SYNC_ERRORS as error:
-            report = report_for(error, vm=self.settings.vm, uuid=self.uuid, is_first=not self._has_synced())
-            if report is not None and self._receiver_takes_reports:
-                await self._report(report)
+            if self._receiver_takes_reports:
+                await self._report_failure(error)
             raise
+
+    async def _report_failure(self, error: Exception) -> None:
+        create_report = partial(report_for, error, vm=self.settings.vm, is_first=not self._has_synced())
+        if create_report(uuid=self.uuid) is not None:
+            # The VM may have been rebuilt since its last view.
+            await self._refresh_uuid()
+        if (report := create_report(uuid=self.uuid)) is not None:
+            await self._report(report)
+
+    async def _refresh_uuid(self) -> None:
+        """Ask the hypervisor for the VM's UUID. If it does not respond, keep the last known UUID."""
+        if isinstance(self.source, IdentifiableSource):
+            with suppress(VmError, OSError):
+                async with asyncio.timeout(SYNC_REPORT_TIMEOUT_SECONDS):
+                    self.uuid = await self.source.read_uuid() or self.uuid
 
     async def announce(self) -> bool:
         """Have the receiver list the VM if it has never been synced. Return False if that failed."""
+        self._is_announced = self._is_announced or self._has_synced()
         if not self._is_announced:
-            report = announcement(vm=self.settings.vm, uuid=self.uuid)
-            self._is_announced = self._has_synced() or await self._report(report)
+            if self.uuid is None:
+                await self._refresh_uuid()
+            self._is_announced = await self._report(announcement(vm=self.settings.vm, uuid=self.uuid))
         return self._is_announced
 
     def _has_synced(self) -> bool:
@@ -348,7 +365,9 @@ class Protector:
         """Return False if the report may be lost. The next attempt then sends another."""
         with suppress(DwcpError, OSError):
             async with asyncio.timeout(SYNC_REPORT_TIMEOUT_SECONDS):
-                await sync_report.send(self.dial, self.request.offer, report)
+                await sync_report.send(
+                    self.dial, self.request.offer, replace(report, host=self.settings.host)
+                )
                 return True
         return False
 

@@ -50,6 +50,9 @@ class ProxmoxVm:
         self._scratch = scratch
         self._excluded_disks = excluded_disks
 
+    async def read_uuid(self) -> str | None:
+        return proxmox_config.identity(self._vmid, _read_config(self._vmid))
+
     @asynccontextmanager
     async def view(self, checkpoint_id: str, *, since: str | None) -> AsyncIterator[PointInTimeView]:
         if not self._vmid.isdecimal():

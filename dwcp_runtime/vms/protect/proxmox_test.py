@@ -97,3 +97,9 @@ def test_replicated_config_omits_passwords_and_snapshots():
         "args: -vnc :7 -object secret,id=s,data=hidden\ncipassword: hidden\nciuser: ann\n[before]\nname: a\n"
     )
     assert without_passwords(text) == "args: -vnc :7 -object secret,id=s\nciuser: ann\n"
+
+
+async def test_uuid_is_known_even_if_the_vm_cannot_be_viewed(host):
+    write_config(host, 101, "lock: backup")
+    (listed,) = await discovery.list_local_vms()
+    assert await ProxmoxVm("101", key="k", scratch=host).read_uuid() == listed.uuid

@@ -90,6 +90,13 @@ class QemuVm:
     def _bitmap_prefix(self) -> str:
         return f"{PREFIX}{self.key}-"
 
+    async def read_uuid(self) -> str | None:
+        monitor = await Monitor.connect(self.path)
+        try:
+            return await _uuid(monitor)
+        finally:
+            monitor.close()
+
     @asynccontextmanager
     async def view(self, checkpoint_id: str, *, since: str | None) -> AsyncIterator[PointInTimeView]:
         async with self._monitor() as monitor:

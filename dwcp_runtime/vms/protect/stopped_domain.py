@@ -61,6 +61,9 @@ class DomainWithFinalPoint:
         self._running = running
         self._final = final
 
+    async def read_uuid(self) -> str | None:
+        return await self._running.read_uuid()
+
     @asynccontextmanager
     async def view(self, checkpoint_id: str, *, since: str | None) -> AsyncIterator[PointInTimeView]:
         async with AsyncExitStack() as stack:

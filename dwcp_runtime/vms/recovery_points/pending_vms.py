@@ -1,7 +1,7 @@
 """Pending VMs: those that a host has tried to replicate, but of which no data has arrived.
 
 Each one is a file in `recovery-points/.pending`. It has no directory and no handle, so it never takes a name
-from a stored VM or supersedes one. It is listed under a name that is free at the time.
+from a stored VM. It is listed under a name that is free at the time.
 """
 
 from __future__ import annotations
@@ -9,11 +9,12 @@ from __future__ import annotations
 import logging
 import re
 import threading
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import lru_cache
+from itertools import chain
 from pathlib import Path
 from typing import Annotated, Final, Literal
 from uuid import uuid4
@@ -59,6 +60,10 @@ class PendingVm:
     """The time of the last report."""
     error: str | None
     """Why the last attempt failed, or None if none has failed yet."""
+    host: str | None = None
+    """The name that the host gave itself. It distinguishes hosts that are not authenticated."""
+    listed_as: str | None = None
+    """The name to keep in listings, even if the VM's own name becomes free."""
 
     @property
     def metadata(self) -> VmMetadata:
@@ -66,9 +71,11 @@ class PendingVm:
 
     def may_be(self, other: VmMetadata) -> bool:
         """Return whether nothing distinguishes this VM from `other`."""
-        is_same_owner = self.owner is None or other.owner in self.group
         is_same_uuid = None in (self.uuid, other.uuid) or self.uuid == other.uuid
-        return self.name == other.name and is_same_owner and is_same_uuid
+        return self.name == other.name and self.shares_owner(other) and is_same_uuid
+
+    def shares_owner(self, other: VmMetadata) -> bool:
+        return self.owner is None or other.owner in self.group
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -98,6 +105,7 @@ def record(store_dir: Path, report: SyncReport, owner: Owner | None, *, max_vms:
         since=now,
         at=now,
         error=report.error and limits.printable_message(report.error),
+        host=report.host and limits.printable_message(report.host),
     )
     with _lock:
         all_metadata = vm_metadata.read_all(store_dir)
@@ -107,7 +115,8 @@ def record(store_dir: Path, report: SyncReport, owner: Owner | None, *, max_vms:
                 # A host on which the VM is not running knows less than the one that tried to read it.
                 if known.owner == reported.owner or not report.off:
                     error, uuid = reported.error or known.error, reported.uuid or known.uuid
-                    _write(file, replace(reported, since=known.since, error=error, uuid=uuid))
+                    updated = replace(reported, since=known.since, listed_as=known.listed_as)
+                    _write(file, replace(updated, error=error, uuid=uuid))
                 return
             if owner is not None and (known.owner, known.name) == (owner.name, reported.name):
                 # The host has rebuilt the VM under its name.
@@ -125,13 +134,21 @@ def record(store_dir: Path, report: SyncReport, owner: Owner | None, *, max_vms:
 def by_listed_name(store_dir: Path, all_metadata: MetadataByHandle) -> dict[str, ListedVm]:
     """Return the pending VMs, each under a name that no other VM has. Raises OSError."""
     listed: dict[str, ListedVm] = {}
-    taken, stored = set(all_metadata), _by_name(all_metadata)
+    taken, stored = set(all_metadata), _StoredVms(store_dir, all_metadata)
     for file, vm in sorted(_read_all(store_dir).items(), key=lambda entry: entry[1].since):
-        if not _is_stored(store_dir, vm, stored.get(vm.name, {})):
+        if not stored.includes(vm):
             name = _free_name(vm, taken)
             taken.add(name)
             listed[name] = ListedVm(file=file, vm=vm)
     return listed
+
+
+def keep_listed_names(store_dir: Path) -> None:
+    """Call this before deleting a VM, so that a repeated request cannot hit its namesake. Raises OSError."""
+    with _lock:
+        for name, each in by_listed_name(store_dir, vm_metadata.read_all(store_dir)).items():
+            if name not in (each.vm.name, each.vm.listed_as):
+                _write(each.file, replace(each.vm, listed_as=name))
 
 
 def remove(listed: ListedVm) -> None:
@@ -149,9 +166,9 @@ def remove_stored(store_dir: Path) -> None:
 
 def _remove_stored(store_dir: Path, all_metadata: MetadataByHandle) -> dict[Path, PendingVm]:
     """Return the entries that remain."""
-    remaining, stored = {}, _by_name(all_metadata)
+    remaining, stored = {}, _StoredVms(store_dir, all_metadata)
     for file, vm in _read_all(store_dir).items():
-        if _is_stored(store_dir, vm, stored.get(vm.name, {})):
+        if stored.includes(vm):
             # Listings skip the entry even if the volume is read-only.
             with suppress(OSError):
                 _remove(file)
@@ -160,33 +177,49 @@ def _remove_stored(store_dir: Path, all_metadata: MetadataByHandle) -> dict[Path
     return remaining
 
 
-def _by_name(all_metadata: MetadataByHandle) -> dict[str, dict[str, VmMetadata]]:
-    """Group the stored VMs by their names on their hosts."""
-    by_name: dict[str, dict[str, VmMetadata]] = {}
-    for handle, metadata in all_metadata.items():
-        if metadata is not None:
-            by_name.setdefault(metadata.name, {})[handle] = metadata
-    return by_name
+class _StoredVms:
+    """Finds the stored VM that has taken a pending VM's place."""
 
+    def __init__(self, store_dir: Path, all_metadata: MetadataByHandle) -> None:
+        self._store_dir = store_dir
+        self._by_name: dict[str, dict[str, VmMetadata]] = {}
+        self._by_uuid: dict[str | None, dict[str, VmMetadata]] = {}
+        for handle, metadata in all_metadata.items():
+            if metadata is not None:
+                self._by_name.setdefault(metadata.name, {})[handle] = metadata
+                if metadata.uuid is not None:
+                    self._by_uuid.setdefault(metadata.uuid, {})[handle] = metadata
 
-def _is_stored(store_dir: Path, vm: PendingVm, namesakes: Mapping[str, VmMetadata]) -> bool:
-    """Return whether a stored VM has taken the entry's place.
+    def includes(self, vm: PendingVm) -> bool:
+        return self._has_namesake(vm) or self._has_renamed(vm)
 
-    A report without a UUID may fit several stored VMs. It is then listed until one of them has a newer
-    recovery point.
-    """
-    for handle, metadata in namesakes.items():
-        if vm.may_be(metadata):
+    def _has_namesake(self, vm: PendingVm) -> bool:
+        """A report without a UUID may fit several VMs. It is listed until one has a newer recovery point."""
+        for handle, metadata in self._by_name.get(vm.name, {}).items():
+            if vm.may_be(metadata):
+                with suppress(OSError):
+                    points = history.read_recent(self._store_dir, handle).points
+                    if vm.uuid is not None or not points or points[-1].sealed.arrived >= vm.at:
+                        return True
+        return False
+
+    def _has_renamed(self, vm: PendingVm) -> bool:
+        """Unlike a former name, a clone that kept the UUID is still reported after the other VM is stored."""
+        for handle, metadata in self._by_uuid.get(vm.uuid, {}).items():
             with suppress(OSError):
-                points = history.read_recent(store_dir, handle).points
-                if vm.uuid is not None or not points or points[-1].sealed.arrived >= vm.at:
+                if (
+                    vm.shares_owner(metadata)
+                    and vm.at < vm_metadata.changed_at(self._store_dir, handle)
+                    and history.read_recent(self._store_dir, handle).points
+                ):
                     return True
-    return False
+        return False
 
 
 def _free_name(vm: PendingVm, taken: Collection[str]) -> str:
     owner = None if vm.owner is None else owner_of(vm.owner, (), ())
     names = possible_handles(IncomingVm(name=vm.name, uuid=vm.uuid, owner=owner))
+    names = chain([vm.listed_as] if vm.listed_as else [], names)
     return next(name for name in names if name not in taken and _is_valid_name(name))
 
 

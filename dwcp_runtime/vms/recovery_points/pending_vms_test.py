@@ -1,3 +1,5 @@
+import os
+import time
 from uuid import UUID
 
 import pytest
@@ -5,8 +7,8 @@ import pytest
 from dwcp_runtime.transport.query.sync_report import SyncReport
 from dwcp_runtime.vms.recovery_points import failed_attempt, pending_vms, vm_metadata
 from dwcp_runtime.vms.recovery_points.identity import owner_of
-from dwcp_runtime.vms.recovery_points.replacement import find_replacement
-from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR
+from dwcp_runtime.vms.recovery_points.replacement import Replacement, find_replacement
+from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR, vm_directory
 from dwcp_runtime.vms.recovery_points.stored_vms import delete_vm
 
 ONE, TWO = (str(UUID(int=number)) for number in (1, 2))
@@ -51,11 +53,58 @@ def test_rebuilt_vm_replaces_the_entry_of_its_own_host_only(store):
     assert listed(store) == {"db": ("b", "failed"), "db@c": ("c", None)}
 
 
-def test_pending_vm_does_not_supersede_a_stored_namesake(store):
+def replacement(store):
+    metadata = vm_metadata.read_all(store.directory)
+    return find_replacement(
+        store.directory, "db", metadata, pending_vms.by_listed_name(store.directory, metadata)
+    )
+
+
+def test_pending_vm_supersedes_its_hosts_namesake_until_that_syncs_again(store):
     store.seal(vm=store.expect("db", uuid=ONE, owner=host("a")))
     report(store, "a", uuid=TWO)
-    assert listed(store) == {"db@a": ("a", "failed")}
-    assert find_replacement(store.directory, "db", vm_metadata.read_all(store.directory)) is None
+    assert replacement(store) == Replacement(handle="db@a", is_certain=False)
+    store.seal(1, "db")
+    report(store, "a", uuid=TWO)
+    assert (replacement(store), list(listed(store))) == (None, ["db@a"])
+
+
+@pytest.mark.parametrize(
+    ("owner", "sender", "claimed", "supersedes"),
+    [
+        ("b", "a", "kvm", False),
+        ("b", "c", "kvm", False),
+        (None, None, "other", False),
+        (None, None, "kvm", True),
+    ],
+)
+def test_pending_vm_supersedes_only_a_vm_of_the_same_host(store, owner, sender, claimed, supersedes):
+    store.seal(vm=store.expect("db", uuid=ONE, owner=host(owner)), host="kvm")
+    report(store, sender, uuid=TWO, host=claimed)
+    assert (replacement(store) is not None, len(listed(store))) == (supersedes, 1)
+
+
+def store_now(store, name, owner):
+    store.seal(vm=store.expect(name, uuid=ONE, owner=host(owner)), hypervisor="libvirt")
+    # The kernel takes file times from a coarse clock.
+    os.utime(vm_directory(store.directory, name) / vm_metadata.METADATA_FILE, ns=(time.time_ns(),) * 2)
+
+
+@pytest.mark.parametrize(
+    ("sender", "owner", "remains"), [(None, None, 0), ("b", "b", 0), ("b", "c", 0), ("a", "b", 1)]
+)
+def test_entry_ends_when_its_group_stores_the_vm_under_a_new_name(store, sender, owner, remains):
+    report(store, sender, uuid=ONE)
+    store_now(store, "shop", owner)
+    assert len(listed(store)) == remains
+
+
+def test_clone_that_keeps_failing_stays_listed_while_the_original_syncs(store):
+    report(store, "c", uuid=ONE)
+    store_now(store, "shop", "b")
+    report(store, "c", uuid=ONE)
+    store.seal(1, store.expect("shop", uuid=ONE, owner=host("b")), hypervisor="libvirt")
+    assert listed(store) == {"db": ("c", "failed")}
 
 
 @pytest.mark.parametrize("uuid", [None, ONE])

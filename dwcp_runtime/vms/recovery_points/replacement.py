@@ -1,23 +1,24 @@
 """Recognize a VM that was deleted and rebuilt under the same name, so that no failover starts it.
 
-Both VMs are stored, because their UUIDs differ. One replaces the other only if the same host sent them.
+Both VMs are listed, because their UUIDs differ. One replaces the other only if the same host sent them.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from pathlib import Path
+from types import MappingProxyType
 
-from dwcp_runtime.vms.recovery_points import history
-from dwcp_runtime.vms.recovery_points.identity import MetadataByHandle
-from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, vm_directory
-from dwcp_runtime.vms.recovery_points.vm_metadata import METADATA_FILE
+from dwcp_runtime.vms.recovery_points import history, vm_metadata
+from dwcp_runtime.vms.recovery_points.identity import MetadataByHandle, VmMetadata
+from dwcp_runtime.vms.recovery_points.pending_vms import ListedVm, PendingVm
+from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint
 
 
 @dataclass(frozen=True, kw_only=True)
 class Replacement:
-    """The stored VM that has taken over the name of another one."""
+    """The stored or pending VM that has taken over the name of a stored VM."""
 
     handle: str
     is_certain: bool
@@ -35,7 +36,12 @@ class Replacement:
         )
 
 
-def find_replacement(store_dir: Path, handle: str, all_metadata: MetadataByHandle) -> Replacement | None:
+def find_replacement(
+    store_dir: Path,
+    handle: str,
+    all_metadata: MetadataByHandle,
+    pending: Mapping[str, ListedVm] = MappingProxyType({}),
+) -> Replacement | None:
     """Return the VM that has or may have replaced this one. Raises OSError."""
     own = all_metadata.get(handle)
     if own is None:
@@ -48,19 +54,30 @@ def find_replacement(store_dir: Path, handle: str, all_metadata: MetadataByHandl
         and metadata.owner == own.owner
         and metadata.uuid != own.uuid
     ]
-    points = _recent_points(store_dir, handle) if namesakes else []
+    pending_namesakes = {name: each.vm for name, each in pending.items() if each.vm.name == own.name}
+    points = _recent_points(store_dir, handle) if namesakes or pending_namesakes else []
     if not points:
         return None
-    replacements = filter(None, (_compare(store_dir, points[-1], other, own.owner) for other in namesakes))
-    return max(replacements, key=lambda each: each.is_certain, default=None)
+    replacements = [_compare(store_dir, points[-1], other, own.owner) for other in namesakes]
+    replacements += [
+        Replacement(handle=name, is_certain=False)
+        for name, vm in pending_namesakes.items()
+        if _is_pending_successor(vm, own, points[-1])
+    ]
+    return max(filter(None, replacements), key=lambda each: each.is_certain, default=None)
+
+
+def _is_pending_successor(vm: PendingVm, own: VmMetadata, last: StoredPoint) -> bool:
+    """Return whether the host that sent `last` has since begun to report another VM under the same name."""
+    is_same_host = vm.owner == own.owner and (vm.owner is not None or vm.host == last.record.host)
+    return is_same_host and vm.uuid not in (None, own.uuid) and vm.since > last.sealed.arrived
 
 
 def _compare(store_dir: Path, last: StoredPoint, other: str, owner: str | None) -> Replacement | None:
     """Return the VM `other` if it came after the recovery point `last`."""
     points = _recent_points(store_dir, other)
     if not points:
-        announced = (vm_directory(store_dir, other) / METADATA_FILE).stat().st_mtime
-        is_later = datetime.fromtimestamp(announced, UTC) > last.sealed.arrived
+        is_later = vm_metadata.changed_at(store_dir, other) > last.sealed.arrived
         return Replacement(handle=other, is_certain=False) if is_later else None
     if points[-1].record.host != last.record.host:
         return None

@@ -10,6 +10,7 @@ import logging
 import shutil
 from contextlib import suppress
 from dataclasses import asdict, dataclass
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, Literal
 
@@ -113,6 +114,11 @@ def restore_files(store_dir: Path, handle: str) -> None:
             file = str(vm_dir / METADATA_FILE)
             logs.event(_log, "metadata-damaged", level=logging.WARNING, vm=handle, file=file, why=str(error))
         _write(vm_dir, metadata)
+
+
+def changed_at(store_dir: Path, handle: str) -> datetime:
+    """Return when the VM was first stored under its current name and host. Raises OSError."""
+    return datetime.fromtimestamp((vm_directory(store_dir, handle) / METADATA_FILE).stat().st_mtime, UTC)
 
 
 def read_all(store_dir: Path) -> MetadataByHandle:
