@@ -17,7 +17,7 @@ from datetime import datetime
 from functools import cached_property
 from itertools import chain, filterfalse, groupby
 from pathlib import Path
-from typing import Annotated, Final
+from typing import Final
 
 import msgspec
 
@@ -162,7 +162,9 @@ _summaries: Final[dict[Path, _Summary]] = {}
 
 
 class _Arrival(msgspec.Struct):
-    at: Annotated[datetime, msgspec.Meta(tz=True)]
+    """Accepts the same values as `PointSeal`, so that both ways of reading agree on what is readable."""
+
+    at: datetime
 
 
 _decode_arrival: Final = msgspec.json.Decoder(_Arrival).decode
