@@ -16,7 +16,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any, Final
 
-from charts_py.contract import names
+from charts_py.contract import names, path_checks
 from charts_py.contract.processes import metrics as contract
 from charts_py.contract.settings.dwcp import AgentConfig, Recovery
 from dwcp_runtime.node_agent.admin import AdminServer, Phase
@@ -35,7 +35,7 @@ from dwcp_runtime.node_agent.transfer_engine import TransferEngine, TransferNotA
 from dwcp_runtime.node_agent.transfer_request import parse_request
 from dwcp_runtime.node_agent.transfer_stats import TransferStats
 from dwcp_runtime.node_agent.transfers import DuplicateTransferError, TransferManager
-from dwcp_runtime.process import fqdn, logs, path_checks
+from dwcp_runtime.process import fqdn, logs
 from dwcp_runtime.process.http_error import HttpError
 from dwcp_runtime.process.metrics import AppCollector, MetricSamples, registry
 from dwcp_runtime.process.options import Address

@@ -18,11 +18,12 @@ from typing import Any, Final
 
 from aiohttp import web
 
+from charts_py.contract import path_checks
 from charts_py.contract.access import http_paths
 from dwcp_runtime.node_agent import file_response
 from dwcp_runtime.node_agent.data_directory import DataDirectory
 from dwcp_runtime.node_agent.file_checksums import FileChecksums
-from dwcp_runtime.process import logs, path_checks
+from dwcp_runtime.process import logs
 from dwcp_runtime.process.http_error import HttpError, bad_request, conflict
 from dwcp_runtime.transport.file_version import tag
 from dwcp_runtime.transport.receive.file_system import open_directory

@@ -11,9 +11,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from charts_py.contract import names
+from charts_py.contract import names, path_checks
 from charts_py.contract.program.user_error import UserError
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.file_stamp import Stamp, stamp
 
 CERTIFICATE, KEY, CA_BUNDLE = names.TLS_FILES

@@ -19,8 +19,8 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Final
 
-from charts_py.contract import names
-from dwcp_runtime.process import path_checks, tls_context
+from charts_py.contract import names, path_checks
+from dwcp_runtime.process import tls_context
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 from dwcp_runtime.process.tls_check import certificates
 from dwcp_runtime.process.tls_context import TlsFilesError

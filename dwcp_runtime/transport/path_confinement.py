@@ -12,7 +12,7 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.process import path_checks
+from charts_py.contract import path_checks
 from dwcp_runtime.transport.spelling import similarity_key
 from dwcp_runtime.transport.target_name import RECEIVER_DIR, RECOVERY_POINTS_DIR
 

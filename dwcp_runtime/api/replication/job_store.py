@@ -13,6 +13,7 @@ from typing import Final, TypeVar
 
 from msgspec.structs import replace
 
+from charts_py.contract import path_checks
 from charts_py.contract.access import http_paths
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.api.http.bodies import from_json, to_json
@@ -30,7 +31,6 @@ from dwcp_runtime.consensus_client import (
     Put,
     UnknownOutcomeError,
 )
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.clocks import Clocks
 from dwcp_runtime.process.http_error import HttpError, conflict
 from dwcp_runtime.process.options import Address

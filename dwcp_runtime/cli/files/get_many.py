@@ -13,10 +13,10 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePath
 from typing import Any
 
+from charts_py.contract import path_checks
 from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.cli.shared import console, exit_codes, target, transfer_options, watched_transfer
 from dwcp_runtime.cli.shared.quantities import format_duration, format_size
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport.bundle import Entry
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.get.downloader import DirectoryDownloader, Downloader

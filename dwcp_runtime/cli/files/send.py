@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path, PurePath
 from typing import TYPE_CHECKING, Any, Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.program.command_line import CommandParser
 from dwcp_runtime.cli.files.send_report import report_many
 from dwcp_runtime.cli.files.send_stream import STDIN, stream_request
@@ -23,7 +24,6 @@ from dwcp_runtime.cli.shared import (
 )
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, run_async, user_errors
 from dwcp_runtime.cli.shared.target import map_remote_names, parse_target
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.progress import Progress, State
 from dwcp_runtime.transport.send.request import SendRequest

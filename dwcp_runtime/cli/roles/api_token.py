@@ -9,13 +9,12 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
-from charts_py.contract import names
+from charts_py.contract import names, path_checks
 from charts_py.contract.processes.commands import RUNTIME
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli.shared import console
-from dwcp_runtime.process import path_checks
 
 _COMMAND: Final = f"{RUNTIME} api token"
 _ROLES: Final = ("reader", "admin")

@@ -16,6 +16,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.access import http_paths, ports
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.cli.roles import role_process
@@ -23,7 +24,7 @@ from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli.roles.runtime_exit_codes import RefusedError, UnreachableError
 from dwcp_runtime.cli.shared import console
 from dwcp_runtime.cli.shared.program import user_errors
-from dwcp_runtime.process import path_checks, tls_context
+from dwcp_runtime.process import tls_context
 
 AGENT_URL: Final = f"http://127.0.0.1:{ports.CONSENSUS_HTTP.number}"
 

@@ -11,13 +11,13 @@ import json
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.cli.roles import consensus_options
 from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli.roles.runtime_exit_codes import RefusedError
 from dwcp_runtime.cli.shared import console
 from dwcp_runtime.cli.shared.program import user_errors
-from dwcp_runtime.process import path_checks
 
 if TYPE_CHECKING:
     from dwcp_runtime.consensus.member.options import MemberOptions

@@ -13,6 +13,7 @@ import signal
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.processes import commands
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.cli.roles import role_process
@@ -20,7 +21,6 @@ from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli.roles.runtime_exit_codes import RefusedError
 from dwcp_runtime.cli.shared import console
 from dwcp_runtime.cli.shared.program import add_options, user_errors
-from dwcp_runtime.process import path_checks
 
 _STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 

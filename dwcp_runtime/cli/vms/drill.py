@@ -13,11 +13,11 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import urlsplit
 
+from charts_py.contract import path_checks
 from charts_py.contract.program.command_line import CommandParser
 from dwcp_runtime.cli.shared import quantities
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
 from dwcp_runtime.cli.vms import drill_exit_codes
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.options import is_loopback
 from dwcp_runtime.vms.recover import point_in_time
 

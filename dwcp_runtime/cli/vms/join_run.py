@@ -10,14 +10,14 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from charts_py.contract import names
+from charts_py.contract import names, path_checks
 from charts_py.contract.access import ports
 from charts_py.contract.access.certificates import parse_identities
 from charts_py.contract.processes import commands
 from charts_py.contract.processes.host_enrollment import EnrollmentBundle
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.cli.shared import console, exit_codes
-from dwcp_runtime.process import path_checks, tls_context, tls_files
+from dwcp_runtime.process import tls_context, tls_files
 from dwcp_runtime.process.certificate_names import leaf_certificate, subject_alt_names
 from dwcp_runtime.process.options import Address
 from dwcp_runtime.process.tls_files import TlsFiles

@@ -17,13 +17,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.access import http_paths
 from charts_py.contract.program.exit_code import ExitCode
 from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.cli.shared import console, exit_codes, watched_transfer
 from dwcp_runtime.cli.shared.quantities import format_duration
 from dwcp_runtime.cli.vms import move_exit_codes
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.http_client import child_path
 from dwcp_runtime.vms.errors import PermanentError, TokenRejectedError, VmError
 from dwcp_runtime.vms.move.decision import (

@@ -26,10 +26,10 @@ from typing import IO, Any, Final
 
 import msgspec
 
+from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.consensus.decisions.bootstrap import Disk, DiskState
 from dwcp_runtime.consensus.etcd import files
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 
 ETCD: Final = "etcd"

@@ -16,8 +16,8 @@ from typing import Any, Final
 
 import msgspec
 
+from charts_py.contract import path_checks
 from dwcp_runtime.consensus_client.status import SnapshotStatus, Timestamp
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.synced_file import write_synced
 
 MAX_SNAPSHOTS: Final = 24

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import Final, Literal, assert_never
 
-from charts_py.contract import names
+from charts_py.contract import names, path_checks
 from charts_py.contract.processes import consensus_memory
 from charts_py.contract.program import memory
 from dwcp_runtime.consensus.decisions import bootstrap, cluster_identity, timing
@@ -26,7 +26,7 @@ from dwcp_runtime.consensus.member.bootstrap_lock import GrantError
 from dwcp_runtime.consensus.member.data_dir import DataDir
 from dwcp_runtime.consensus.member.local_member import LocalMember
 from dwcp_runtime.consensus.member.options import MemberOptions
-from dwcp_runtime.process import logs, path_checks
+from dwcp_runtime.process import logs
 from dwcp_runtime.process.tls_context import CA_BUNDLE, CERTIFICATE, KEY
 
 COMPACTION_RETENTION: Final = "1h"

@@ -9,12 +9,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.consensus.decisions import recovery_plan
 from dwcp_runtime.consensus.decisions.recovery_plan import RecoveryPlan
 from dwcp_runtime.consensus.etcd import files
 from dwcp_runtime.consensus.member.data_dir import DataDir
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 
 PLAN_FILE: Final = "recover.json"

@@ -17,6 +17,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.consensus.decisions import recovery_plan
 from dwcp_runtime.consensus.decisions.bootstrap import DiskState, GrantState
@@ -35,7 +36,7 @@ from dwcp_runtime.consensus.recovery.pending_recovery import (
     PendingRecovery,
     RecoveryError,
 )
-from dwcp_runtime.process import logs, path_checks
+from dwcp_runtime.process import logs
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 
 QUORUM_RESTORED: Final = (

@@ -33,6 +33,7 @@ from typing import Any, Final
 
 import aiohttp
 
+from charts_py.contract import path_checks
 from dwcp_runtime.consensus.decisions import cluster_identity
 from dwcp_runtime.consensus.decisions.bootstrap import Cluster, Disk, DiskState, Grant
 from dwcp_runtime.consensus.decisions.cluster_identity import ClusterMatch
@@ -50,7 +51,6 @@ from dwcp_runtime.consensus.member.local_member import LocalMember
 from dwcp_runtime.consensus.member.stored_data import StoredData
 from dwcp_runtime.consensus.observe import fetch_agent_status
 from dwcp_runtime.consensus_client.status import ClusterStatus
-from dwcp_runtime.process import path_checks
 
 RESPONSE_TIMEOUT_SECONDS: Final = 3.0
 """How long a member or its agent may take to respond."""

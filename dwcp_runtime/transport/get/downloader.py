@@ -19,9 +19,9 @@ from functools import reduce
 from pathlib import Path
 from typing import Any, Final
 
+from charts_py.contract import path_checks
 from dwcp_runtime.encoding.inventory import DEFAULT_MAX_PAGES, Inventory
 from dwcp_runtime.encoding.pages import PAGE
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_negotiate

@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.process import path_checks
+from charts_py.contract import path_checks
 from dwcp_runtime.transport import owners
 from dwcp_runtime.transport.path_confinement import PathRefusedError, Place, is_reserved
 from dwcp_runtime.transport.receive import journal, remover

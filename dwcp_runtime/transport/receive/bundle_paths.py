@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from dwcp_runtime.process import path_checks
+from charts_py.contract import path_checks
 from dwcp_runtime.transport import path_confinement
 from dwcp_runtime.transport.path_confinement import PathRefusedError, Place
 from dwcp_runtime.transport.receive.file_system import mount_id, open_directory

@@ -17,7 +17,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.process import path_checks
+from charts_py.contract import path_checks
 from dwcp_runtime.transport import spelling
 from dwcp_runtime.transport.path_confinement import PathRefusedError
 from dwcp_runtime.transport.receive.bundle_paths import BundlePaths

@@ -19,8 +19,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final, Protocol
 
+from charts_py.contract import path_checks
 from dwcp_runtime.encoding.digest_table import DigestTable
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport import path_confinement
 from dwcp_runtime.transport.file_version import Origin
 from dwcp_runtime.transport.receive import access

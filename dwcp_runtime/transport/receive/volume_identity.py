@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
-from dwcp_runtime.process import path_checks
+from charts_py.contract import path_checks
 from dwcp_runtime.transport.receive.file_system import mount_id
 from dwcp_runtime.transport.target_name import RECEIVER_DIR
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode

@@ -18,10 +18,10 @@ from typing import Final
 
 from blake3 import blake3
 
+from charts_py.contract import path_checks
 from dwcp_runtime.encoding.block_digest import digest
 from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.encoding.file_blocks import holes, next_data_offset, read_into, stored_bytes
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport.path_confinement import PathRefusedError, check_open
 from dwcp_runtime.transport.send.block_source import BlockSource
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode

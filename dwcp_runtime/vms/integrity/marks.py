@@ -15,7 +15,8 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.process import logs, path_checks
+from charts_py.contract import path_checks
+from dwcp_runtime.process import logs
 from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.transport.wire.runs import Run, merge_runs
 from dwcp_runtime.vms.integrity.block_check import Window, describe_mismatch

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from dwcp_runtime.process import path_checks
+from charts_py.contract import path_checks
 from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.vms.errors import FinalPointCurrentError, NoPointDueError
 from dwcp_runtime.vms.protect.state_directory import companion_file, migration_state_file, moved_marker

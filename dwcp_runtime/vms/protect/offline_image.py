@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from dwcp_runtime.process import path_checks
+from charts_py.contract import path_checks
 from dwcp_runtime.vms.protect.host_resources import runtime_dir
 from dwcp_runtime.vms.protect.nbd import (
     ALLOCATION,

@@ -16,7 +16,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final, NoReturn, TypeVar
 
-from dwcp_runtime.process import path_checks
+from charts_py.contract import path_checks
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.frame_connection import negotiate
 from dwcp_runtime.transport.connection.patience import ReceiverStalledError

@@ -18,7 +18,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import IO, Final
 
-from dwcp_runtime.process import path_checks
+from charts_py.contract import path_checks
 from dwcp_runtime.vms import qemu_options
 from dwcp_runtime.vms.errors import PermanentError, RetryableError, VmBusyError, VmUnavailableError
 from dwcp_runtime.vms.protect.point_in_time import PointInTimeView

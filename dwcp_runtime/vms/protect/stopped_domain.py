@@ -20,7 +20,7 @@ from xml.etree.ElementTree import Element
 
 from blake3 import blake3
 
-from dwcp_runtime.process import path_checks
+from charts_py.contract import path_checks
 from dwcp_runtime.vms.errors import RetryableError, ShutOffError, UnreadableWhileOffError, VmUnavailableError
 from dwcp_runtime.vms.protect import domain as domains
 from dwcp_runtime.vms.protect import offline_image

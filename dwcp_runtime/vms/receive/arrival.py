@@ -13,9 +13,10 @@ from typing import Final
 
 import msgspec
 
+from charts_py.contract import path_checks
 from dwcp_runtime.encoding.block_digest import DIGEST_BYTES
 from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
-from dwcp_runtime.process import logs, path_checks
+from dwcp_runtime.process import logs
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 from dwcp_runtime.transport.query.sync_report import SyncReport
 from dwcp_runtime.transport.receive.journal import Journal, StageIdentity

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
+from charts_py.contract import path_checks
 from dwcp_runtime.encoding.file_blocks import read_blocks
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.vms.errors import DamagedPointError, RetryableError
 from dwcp_runtime.vms.recover import point_in_time
 from dwcp_runtime.vms.recover.point_in_time import PointInTime

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.process import path_checks
+from charts_py.contract import path_checks
 from dwcp_runtime.vms.errors import RetryableError
 from dwcp_runtime.vms.hardware import DefinitionError
 from dwcp_runtime.vms.recover import script_runner

@@ -19,8 +19,8 @@ from itertools import chain
 from pathlib import Path
 from typing import Any, Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.program.terminal import escape_line
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.parent_death import die_with_parent
 from dwcp_runtime.vms.errors import PermanentError, StartFailedError
 from dwcp_runtime.vms.hardware import NVRAM_FILE, DefinitionError, Hardware, StartOverrides

@@ -18,7 +18,8 @@ from functools import cache, lru_cache
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.process import logs, path_checks
+from charts_py.contract import path_checks
+from dwcp_runtime.process import logs
 from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.transport.path_confinement import BACKUP_CONTROL_FILES
 from dwcp_runtime.transport.target_name import RECEIVER_DIR

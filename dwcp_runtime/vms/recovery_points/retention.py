@@ -21,8 +21,9 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final, TypeAlias
 
+from charts_py.contract import path_checks
 from charts_py.contract.settings.dwcp import History
-from dwcp_runtime.process import logs, path_checks
+from dwcp_runtime.process import logs
 from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.vms.recovery_points.point_times import confirmed_interval
 from dwcp_runtime.vms.recovery_points.reflink import supports_reflinks

@@ -18,9 +18,10 @@ from pathlib import Path
 from typing import Final
 from uuid import uuid4
 
+from charts_py.contract import path_checks
 from dwcp_runtime.encoding.block_digest import Bytes
 from dwcp_runtime.encoding.file_blocks import file_digests
-from dwcp_runtime.process import logs, path_checks
+from dwcp_runtime.process import logs
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 from dwcp_runtime.vms.recovery_points import backup_scope, failover_state
 from dwcp_runtime.vms.recovery_points import record as records

@@ -42,8 +42,8 @@ from sys import intern
 from typing import Final
 from urllib.parse import quote, unquote
 
+from charts_py.contract import path_checks
 from dwcp_runtime.encoding.digest_table import DigestTable
-from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport import target_name
 from dwcp_runtime.vms.recovery_points import record
 from dwcp_runtime.vms.recovery_points.point_times import PointTimes

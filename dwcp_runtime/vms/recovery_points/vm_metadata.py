@@ -16,7 +16,8 @@ from typing import Final, Literal
 
 import msgspec
 
-from dwcp_runtime.process import logs, path_checks
+from charts_py.contract import path_checks
+from dwcp_runtime.process import logs
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 from dwcp_runtime.vms.recovery_points import checked_json
 from dwcp_runtime.vms.recovery_points.identity import (

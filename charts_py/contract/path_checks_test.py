@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 
-from dwcp_runtime.process import path_checks
+from charts_py.contract import path_checks
 
 pytestmark = pytest.mark.parametrize(
     "check", ["exists", "is_dir", "is_file", "is_block_device", "is_symlink"]
