@@ -61,6 +61,19 @@ class DiskQuery(Struct, frozen=True, kw_only=True):
 
 
 def add_routes(routes: Routes, store: ReplicaStoreClient, region: str) -> None:
+    """Register the routes in the order in which they are matched, and listed in the OpenAPI document."""
+    _add_vm_routes(routes, store, region)
+    _add_failover_commit_routes(routes, store)
+    _add_recovery_point_routes(routes, store)
+    _add_checksum_routes(routes, store)
+    _add_failover_script_route(routes, store)
+    _add_bad_ranges_route(routes, store)
+    # `{disk}` also matches the names of the checksum and bad-range files, so it must come after them.
+    _add_disk_route(routes, store)
+    _add_site_failover_routes(routes, store)
+
+
+def _add_vm_routes(routes: Routes, store: ReplicaStoreClient, region: str) -> None:
     @routes.add("GET", http_paths.API_VMS, ResponseSpec(model=Vms, media_types=(TEXT,)), query=VmListQuery)
     async def vms(request: web.BaseRequest, query: VmListQuery) -> web.Response:
         """List the replicated VMs.
@@ -93,6 +106,8 @@ def add_routes(routes: Routes, store: ReplicaStoreClient, region: str) -> None:
         logs.event(_log, "vm-forgotten", name=name, by=request[CALLER].name)
         return web.Response(status=HTTPStatus.NO_CONTENT)
 
+
+def _add_failover_commit_routes(routes: Routes, store: ReplicaStoreClient) -> None:
     @routes.add("POST", _FAILOVER_PATH, ResponseSpec(model=Takeover), body=Started)
     async def take_over(request: web.BaseRequest, name: str, body: Started) -> web.Response:
         """Commit a failover.
@@ -117,6 +132,8 @@ def add_routes(routes: Routes, store: ReplicaStoreClient, region: str) -> None:
         logs.event(_log, "vm-given-back", name=name, by=request[CALLER].name)
         return web.Response(status=HTTPStatus.NO_CONTENT)
 
+
+def _add_recovery_point_routes(routes: Routes, store: ReplicaStoreClient) -> None:
     @routes.add("GET", _POINT_PATH, ResponseSpec(model=PointWithRecord))
     async def one_point(_request: web.BaseRequest, name: str, point: str) -> web.Response:
         """Get a recovery point with the VM configuration."""
@@ -134,6 +151,8 @@ def add_routes(routes: Routes, store: ReplicaStoreClient, region: str) -> None:
         logs.event(_log, "recovery-point-deleted", name=name, point=point, by=request[CALLER].name)
         return web.Response(status=HTTPStatus.NO_CONTENT)
 
+
+def _add_checksum_routes(routes: Routes, store: ReplicaStoreClient) -> None:
     @routes.add("GET", f"{_POINT_PATH}/SHA256SUMS.txt", _CHECKSUMS_RESPONSE, query=ChecksumQuery)
     async def sha256_sums(
         _request: web.BaseRequest, name: str, point: str, query: ChecksumQuery
@@ -160,6 +179,8 @@ def add_routes(routes: Routes, store: ReplicaStoreClient, region: str) -> None:
             store, child_path(_store_path(name), point), thin=True, reread=query.reread
         )
 
+
+def _add_failover_script_route(routes: Routes, store: ReplicaStoreClient) -> None:
     @routes.add(
         "GET",
         f"{_VM_PATH}/start",
@@ -189,6 +210,8 @@ def add_routes(routes: Routes, store: ReplicaStoreClient, region: str) -> None:
         _, stored_point = await store.request("GET", child_path(_store_path(name), point), StoredPoint)
         return failover_script.script_response(request, name, stored_point, query)
 
+
+def _add_bad_ranges_route(routes: Routes, store: ReplicaStoreClient) -> None:
     @routes.add("GET", f"{_POINT_PATH}/BAD-RANGES.txt", _CHECKSUMS_RESPONSE)
     async def bad_ranges(_request: web.BaseRequest, name: str, point: str) -> web.StreamResponse:
         """List the bad ranges of a damaged recovery point.
@@ -198,6 +221,8 @@ def add_routes(routes: Routes, store: ReplicaStoreClient, region: str) -> None:
         """
         return await bad_ranges_response(store, child_path(_store_path(name), point))
 
+
+def _add_disk_route(routes: Routes, store: ReplicaStoreClient) -> None:
     @routes.add("GET", f"{_POINT_PATH}/{{disk}}", _DISK_RESPONSE, head=True, query=DiskQuery)
     async def disk(
         request: web.BaseRequest, name: str, point: str, disk: str, query: DiskQuery
@@ -211,6 +236,8 @@ def add_routes(routes: Routes, store: ReplicaStoreClient, region: str) -> None:
         path = child_path(child_path(_store_path(name), point), disk)
         return await store.download(request, path, query={"damaged": "true"} if query.damaged else None)
 
+
+def _add_site_failover_routes(routes: Routes, store: ReplicaStoreClient) -> None:
     @routes.add("GET", http_paths.API_RECOVERY, ResponseSpec(model=Recovery, media_types=(TEXT,)))
     async def recovery(request: web.BaseRequest) -> web.Response:
         """Get the boot order for a site failover.
