@@ -3,6 +3,10 @@
 Kubernetes' own rolling update ignores both the quorum and the disruption budget, so the StatefulSet uses
 `OnDelete`. A member that serves is replaced only while all others serve, which also stops a bad template
 after one member. A member that does not serve is replaced first, because the new template may be its fix.
+
+An unready pod is replaced at once only if it is known to be broken. Otherwise it gets time to recover.
+There is one clock, `_seconds_waited`, and `_required_wait` selects one of three limits for it. The less
+certain it is that a replacement helps, the longer the limit.
 """
 
 from __future__ import annotations
@@ -23,13 +27,13 @@ from dwcp_runtime.operator.decisions.stuck_pods import find_stuck_pods
 REVISION_LABEL: Final = "controller-revision-hash"
 
 UNREADY_SECONDS: Final = 30.0
-"""How long an outdated pod may be unready before it is replaced, while the others have a quorum."""
+"""The wait while the other members have a quorum. It is short, because the cluster does not need the pod."""
 
 NO_QUORUM_SECONDS: Final = 120.0
-"""The same without a quorum. Every pod is unready then, including those that are about to elect a leader."""
+"""The wait without a quorum. Every pod is unready then, including those that are about to elect a leader."""
 
 UNPROVEN_TEMPLATE_SECONDS: Final = 600.0
-"""The same if an updated pod does not run etcd either, so that the new template may be the worse one."""
+"""The wait without a quorum if an updated pod does not run etcd either. The new template may be worse."""
 
 MAX_LAG_ENTRIES: Final = 1000
 """Writes would pause if the quorum depended on a member that is further behind the leader."""
@@ -100,10 +104,12 @@ def next_update_step(state: UpdateState) -> ReplacePod | Wait | None:
     if not outdated:
         return None
     if state.replicas == state.desired_voters == len(state.pods) == 1:
+        # No restart of the only member preserves the quorum, so waiting gains nothing.
         return ReplacePod(name=outdated[0].name, evict=False)
 
     view = _quorum_view(state)
     leader = view.leader if view else None
+    # Pods without a running etcd go first. The leader goes last, because its restart causes an election.
     outdated.sort(key=lambda pod: (_runs_etcd(state, pod), pod.name == leader, pod.name))
     for pod in outdated:
         if not pod.ready and _may_replace_unready(state, pod, view):
@@ -126,28 +132,47 @@ def _runs_etcd(state: UpdateState, pod: MemberPod) -> bool:
 
 
 def _may_replace_unready(state: UpdateState, pod: MemberPod, view: ClusterStatus | None) -> bool:
-    if pod.stuck and not pod.running and not _runs_etcd(state, pod):
+    if _is_broken(state, pod):
         return True
+    required = _required_wait(state, pod, view)
+    return required is not None and _seconds_waited(state, pod) >= required
 
-    # Each replacement starts the wait again, so slow members are never replaced together.
+
+def _is_broken(state: UpdateState, pod: MemberPod) -> bool:
+    """Return whether the pod cannot run. Its status can lag behind a recovery, so the agent counts too."""
+    return pod.stuck and not pod.running and not _runs_etcd(state, pod)
+
+
+def _seconds_waited(state: UpdateState, pod: MemberPod) -> float:
+    """Return the time since the pod became unready, or since any pod was replaced if that is later.
+
+    Each replacement restarts the clock, so slow members are never replaced together.
+    """
     last_replacement = max(each.deleted_at or each.created_at for each in state.pods)
-    waited = state.now - max(pod.readiness_changed_at, last_replacement)
+    return state.now - max(pod.readiness_changed_at, last_replacement)
+
+
+def _required_wait(state: UpdateState, pod: MemberPod, view: ClusterStatus | None) -> float | None:
+    """Return the seconds to wait before an unready pod is replaced, or None if the cluster needs the pod."""
     if view is not None:
-        return waited >= UNREADY_SECONDS and _is_dispensable(state, pod, view)
+        return UNREADY_SECONDS if _is_dispensable(state, pod, view) else None
 
     majority = quorum(state.replicas)
-    if ready := sum(each.ready for each in state.pods):
+    if ready_pods := sum(each.ready for each in state.pods):
         # A ready pod is evidence of a quorum that the operator cannot see.
-        return waited >= UNREADY_SECONDS and ready >= majority
-    if _runs_etcd(state, pod) and sum(each.running for each in state.pods) < majority:
-        # This survivor lacks only its peers.
-        return False
-    template_works = all(_runs_etcd(state, each) for each in state.pods if not each.outdated)
-    return waited >= (NO_QUORUM_SECONDS if template_works else UNPROVEN_TEMPLATE_SECONDS)
+        return UNREADY_SECONDS if ready_pods >= majority else None
+
+    running_pods = sum(each.running for each in state.pods)
+    if _runs_etcd(state, pod) and running_pods < majority:
+        # This member works and lacks only its peers, so replacing it cannot restore the quorum.
+        return None
+
+    updated_pods_run_etcd = all(_runs_etcd(state, each) for each in state.pods if not each.outdated)
+    return NO_QUORUM_SECONDS if updated_pods_run_etcd else UNPROVEN_TEMPLATE_SECONDS
 
 
 def _is_dispensable(state: UpdateState, pod: MemberPod, view: ClusterStatus) -> bool:
-    """Return whether the quorum holds without this pod, which can vote even though it is not ready."""
+    """Return whether a quorum remains without this pod, which can vote even though it is not ready."""
     if any(each.name == pod.name and each.learner and each.reachable for each in view.members):
         # The leader may promote it at any moment.
         return False
@@ -166,6 +191,20 @@ def _serves(state: UpdateState, member: MemberStatus) -> bool:
 
 def _obstacle(state: UpdateState, candidate: MemberPod, view: ClusterStatus | None) -> str | None:
     """Return why a member that may be serving must keep running, or None if it can restart."""
+    if down := _unavailable_members(state, candidate, view):
+        return f"{', '.join(sorted(down))} must first be ready and caught up{_readiness_hint(state, view)}"
+    if view is None:
+        return "no member reports a quorum"
+    if _membership_is_changing(state, view):
+        return "a membership change is in progress"
+    for name, report in state.reports.items():
+        if name != candidate.name and _restarts_itself(report):
+            return f"{name} must first restart etcd to apply new timeouts or certificates"
+    return None
+
+
+def _unavailable_members(state: UpdateState, candidate: MemberPod, view: ClusterStatus | None) -> set[str]:
+    """Return the pods that are missing or not yet stably ready, and the other voters that do not serve."""
     down = {f"{names.CONSENSUS}-{ordinal}" for ordinal in range(state.replicas)}
     for pod in state.pods:
         if pod.ready and state.now - pod.readiness_changed_at >= state.min_ready_seconds:
@@ -173,18 +212,13 @@ def _obstacle(state: UpdateState, candidate: MemberPod, view: ClusterStatus | No
     for voter in view.voters if view else ():
         if voter.name != candidate.name and not _serves(state, voter):
             down.add(voter.name)
-    if down:
-        return f"{', '.join(sorted(down))} must first be ready and caught up{_readiness_hint(state, view)}"
+    return down
 
-    if view is None:
-        return "no member reports a quorum"
+
+def _membership_is_changing(state: UpdateState, view: ClusterStatus) -> bool:
+    """Return whether etcd, the StatefulSet or the agents still have another size than the desired one."""
     sizes = {len(view.members), len(view.voters), state.replicas, view.wanted_voters or state.replicas}
-    if sizes != {state.desired_voters}:
-        return "a membership change is in progress"
-    for name, report in state.reports.items():
-        if name != candidate.name and _restarts_itself(report):
-            return f"{name} must first restart etcd to apply new timeouts or certificates"
-    return None
+    return sizes != {state.desired_voters}
 
 
 def _readiness_hint(state: UpdateState, view: ClusterStatus | None) -> str:

@@ -97,7 +97,7 @@ def test_update_waits_for_a_membership_change(state):
     assert next_update_step(state) == Wait("a membership change is in progress")
 
 
-def test_member_that_votes_again_is_kept_although_its_pod_status_still_shows_a_crash():
+def test_member_that_votes_again_is_not_replaced_although_its_pod_status_still_shows_a_crash():
     state = cluster("Cuh")
     recovered = replace(state.pods[1], running=False, stuck=True)
     step = next_update_step(replace(state, pods=[state.pods[0], recovered, state.pods[2]]))
@@ -123,6 +123,12 @@ def test_update_waits_for_a_restart_by_the_agents():
     state = cluster("hhh")
     state.reports[name(2)] = replace(state.reports[name(2)], ca_digest="old", ca_file_digest="new")
     assert name(2) in next_update_step(state).reason
+
+
+@pytest.mark.parametrize(("letters", "seconds"), [("HHs", 30), ("sss", 120), ("Css", 600)])
+def test_unready_pod_waits_longer_without_a_quorum_and_longest_for_an_unproven_template(letters, seconds):
+    assert isinstance(next_update_step(cluster(letters, now=seconds - 1)), Wait)
+    assert isinstance(next_update_step(cluster(letters, now=seconds)), ReplacePod)
 
 
 def test_slow_members_are_not_replaced_together():
