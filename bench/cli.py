@@ -12,7 +12,7 @@ from pathlib import Path
 from bench import report_file
 from bench.measure import DESCRIPTIVE_ERRORS
 from bench.system_info import RunInfo
-from bench.verdict import Section, Verdict, print_verdicts
+from bench.verdict import Section, Verdict, print_verdicts, require_reached
 from tests.harness.processes import Interrupted
 
 
@@ -74,9 +74,13 @@ class Benchmark:
             parts: Maps every section title to a function that yields the section and a description of the
                 run. A part that maps to None is skipped, and `--write` keeps its existing section.
             footer: The sections that end the report.
+
+        Raises:
+            MeasureError: A limit was missed. All parts have run by then, and the report is complete.
         """
         existing = report_file.parse_sections(self.read_report()) if options.write else {}
         texts = {title: existing.get(title, "") for title in parts}
+        all_verdicts: list[Verdict] = []
         for measure in filter(None, parts.values()):
             verdicts: Sequence[Verdict] = ()
             for section, about in measure(RunInfo()):
@@ -84,6 +88,8 @@ class Benchmark:
                 verdicts = section.verdicts
                 yield report_file.render(*header, sections={**texts, **(footer or {})})
             print_verdicts(verdicts)
+            all_verdicts += verdicts
+        require_reached(all_verdicts)
 
     def main(
         self,
@@ -93,8 +99,8 @@ class Benchmark:
         """Run the benchmark, print the report, and return the exit code.
 
         `measure` yields the whole report after each new result, so an interruption loses nothing that was
-        already measured. The exit code is 1 if something is missing or fails, 2 for invalid options, and 130
-        after an interruption.
+        already measured. The exit code is 1 if something is missing or fails or if a limit is missed, 2 for
+        invalid options, and 130 after an interruption.
         """
         options, text = self._parser.parse_args(arguments), ""
         # Debian installs administration tools in sbin directories, which a user's PATH often lacks.

@@ -28,17 +28,25 @@ def test_partial_report_is_printed_after_an_error_and_saved_only_with_write(tmp_
     assert benchmark.read_report() == "first\n"
 
 
-def test_missed_goal_is_printed_but_not_written_to_the_report(tmp_path, capsys):
+def test_missed_limit_fails_the_run_after_the_whole_report_is_written(tmp_path, capsys):
     benchmark = Benchmark(str(tmp_path / "__main__.py"), None)
     section = Section(title="one", paragraphs=["3 s"], verdicts=[Verdict("under 2 s", False, "3 s")])
-    parts = {"one": lambda _start: iter([(section, "now")])}
+    later = Section(title="two", paragraphs=["1 s"], verdicts=[Verdict("under 5 s", True, "1 s")])
+    parts = {"one": lambda _start: iter([(section, "now")]), "two": lambda _start: iter([(later, "now")])}
 
     def measure(options):
         return benchmark.run_parts(options, "# Head", parts=parts)
 
-    assert benchmark.main(measure, ["--write"]) == 0
-    assert capsys.readouterr().err == "MISSED: under 2 s: 3 s\n"
-    assert report_file.parse_sections(benchmark.read_report()) == {"one": "now\n\n3 s"}
+    assert benchmark.main(measure, ["--write"]) == 1
+    assert capsys.readouterr().err.splitlines() == [
+        "MISSED: under 2 s: 3 s",
+        "reached: under 5 s: 1 s",
+        f"python -m bench.{tmp_path.name}: missed: under 2 s",
+    ]
+    assert report_file.parse_sections(benchmark.read_report()) == {"one": "now\n\n3 s", "two": "now\n\n1 s"}
+
+    del parts["one"]
+    assert benchmark.main(measure, []) == 0
 
 
 def test_measuring_one_part_keeps_the_other_sections(tmp_path):

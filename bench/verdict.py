@@ -1,6 +1,7 @@
 """The sections of a benchmark's report, and the verdicts on the limits for synthesis and for large disks.
 
-Limits matter only to contributors, so verdicts go to the terminal. A report has only figures.
+Limits matter only to contributors, so verdicts go to the terminal and decide the exit code. A report has
+only figures.
 """
 
 from __future__ import annotations
@@ -8,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from bench.measure import progress
+from bench.measure import MeasureError, progress
 
 
 @dataclass(frozen=True)
@@ -31,6 +32,12 @@ class Verdict:
 def print_verdicts(verdicts: Sequence[Verdict]) -> None:
     for verdict in verdicts:
         progress(f"{verdict.label}: {verdict.goal}: {verdict.details}")
+
+
+def require_reached(verdicts: Sequence[Verdict]) -> None:
+    """Raise MeasureError if a limit was missed. Call this after the last report has been yielded."""
+    if missed := [verdict.goal for verdict in verdicts if not verdict.reached]:
+        raise MeasureError(f"missed: {'; '.join(missed)}")
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -19,7 +19,7 @@ from bench.cli import Benchmark, positive_int
 from bench.measure import MeasureError, progress, run_command
 from bench.system_info import RunInfo
 from bench.table import markdown, spread
-from bench.verdict import Verdict, print_verdicts
+from bench.verdict import Verdict, print_verdicts, require_reached
 from bench.vm_listing import history
 from charts_py.contract.access import http_paths
 from dwcp_runtime.api.replica_store import RESPONSE_TIMEOUT_SECONDS
@@ -203,8 +203,7 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
             yield _render(results, run_info)
     verdicts = list(_verdicts(results[-1]))
     print_verdicts(verdicts)
-    if missed := [each.goal for each in verdicts if not each.reached]:
-        raise MeasureError(f"missed: {'; '.join(missed)}")
+    require_reached(verdicts)
 
 
 if __name__ == "__main__":
