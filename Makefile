@@ -86,6 +86,7 @@ lock-images: $(ENV) ## Update the locked Debian packages of the images
 lint: $(ENV) ## Check formatting, lint rules, types and import layers
 	$(BIN)/ruff format --check
 	$(BIN)/ruff check
+	$(BIN)/python tools/check_path_methods.py
 	$(BIN)/mypy
 	$(BIN)/lint-imports
 

@@ -20,6 +20,7 @@ from typing import Annotated, Any, Final, TypeVar
 import msgspec
 from aiohttp import web
 
+from charts_py.contract import path_checks
 from charts_py.contract.access import http_paths
 from charts_py.contract.settings.dwcp import Recovery
 from dwcp_runtime.node_agent import (
@@ -492,7 +493,7 @@ class RecoveryPointRoutes:
         The VM's data is not read, because it may be unreadable.
         """
         with suppress(PointsError):
-            if await asyncio.to_thread(vm_directory(self._directory, vm).is_dir):
+            if await asyncio.to_thread(path_checks.is_dir, vm_directory(self._directory, vm)):
                 return None
         all_metadata = await asyncio.to_thread(vm_metadata.read_all, self._directory)
         pending = await asyncio.to_thread(pending_vms.by_listed_name, self._directory, all_metadata)

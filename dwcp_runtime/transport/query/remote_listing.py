@@ -74,7 +74,7 @@ def _list_members(
         refusals.append((name, (error.strerror or str(error)).lower()))
         return
     for member in listed:
-        if not place and not member.is_symlink() and is_reserved(path, (member.name,)):
+        if not place and not member.is_symlink() and is_reserved(path, (member.name,)):  # os.DirEntry
             continue
         member_name = f"{name}/{member.name}" if name else member.name
         with suppress(FileNotFoundError):

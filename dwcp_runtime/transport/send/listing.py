@@ -297,7 +297,7 @@ class Listing:
             try:
                 if (
                     self.served_root is not None
-                    and member.is_symlink()
+                    and member.is_symlink()  # os.DirEntry
                     and not resolve_within(self.served_root, [member.path])
                 ):
                     raise PathRefusedError(_SYMLINK_LOOP)
