@@ -1,4 +1,9 @@
-"""Leave out the fields of Applications that only implement an override. No I/O."""
+"""Leave out the fields of Applications that only implement an override. No I/O.
+
+An override rewrites annotations of its own Application and of each held one, or the generators of an
+ApplicationSet. A reviewer needs only the result: the commit that the region runs.
+`docs/concepts/glossary.md` defines override, held, kept and transition.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +21,8 @@ from charts_py.review.fleet.overrides.messages import kept_detail
 from charts_py.review.model import Verdict
 
 _HOLD_ANNOTATIONS: Final = frozenset({labels.HELD_BY, labels.HOOK})
+"""Make a rollout skip a held Application."""
+
 _OVERRIDE_ANNOTATIONS: Final = _HOLD_ANNOTATIONS | {
     labels.AWAITED,
     labels.OVERRIDE,
@@ -25,42 +32,55 @@ _OVERRIDE_ANNOTATIONS: Final = _HOLD_ANNOTATIONS | {
     labels.SYNC_WAVE,
     labels.WAVES,
 }
+"""Take an overridden Application out of the rollout order. Its override can also replace a hold."""
 
 
 def without_mechanism(verdicts: Iterable[Verdict], transitions: Iterable[Transition]) -> Iterator[Verdict]:
     """Yield the verdicts, so that an override appears only as the `targetRevision` of its Application."""
     by_application = {}
-    overridden_sets = set()
+    sets_with_edited_override = set()
     for transition in transitions:
         environment, region, layer = transition.place
         by_application[names.region_application(environment, region, layer)] = transition
         if transition.edits_override:
-            overridden_sets.add(names.application_set(environment, layer))
+            sets_with_edited_override.add(names.application_set(environment, layer))
 
     for verdict in verdicts:
-        kind, name = verdict.object.kind, verdict.object.name
-        if verdict.clusters[0] != ARGOCD or verdict.new is None:
-            yield verdict
-        elif kind == "Application" and name in by_application:
-            simplified = _simplified(verdict, by_application[name])
-            if simplified.old is None or simplified.changes or simplified.risks:
-                yield simplified
-        elif kind == "ApplicationSet" and name in overridden_sets and verdict.changes:
+        name = verdict.object.name
+        if _writes_to_argocd(verdict, "Application") and name in by_application:
+            yield from _application_verdict(verdict, by_application[name])
+        elif _writes_to_argocd(verdict, "ApplicationSet") and name in sets_with_edited_override:
             # The Applications that its generators produce have their own verdicts.
-            if verdict.risks or not all(change.is_under("spec.generators") for change in verdict.changes):
+            if verdict.risks or not _changes_only_generators(verdict):
                 yield verdict
         else:
             yield verdict
 
 
-def _simplified(verdict: Verdict, transition: Transition) -> Verdict:
+def _writes_to_argocd(verdict: Verdict, kind: str) -> bool:
+    """Return whether an Argo CD object of this kind is created or updated. A deletion is always reported."""
+    return verdict.clusters[0] == ARGOCD and verdict.object.kind == kind and verdict.new is not None
+
+
+def _changes_only_generators(verdict: Verdict) -> bool:
+    return bool(verdict.changes) and all(change.is_under("spec.generators") for change in verdict.changes)
+
+
+def _application_verdict(verdict: Verdict, transition: Transition) -> Iterator[Verdict]:
+    """Yield the verdict without the mechanism's annotations, unless nothing else is left to report."""
+    # While the override is unchanged, a new wave or soak comes from the user, so it must stay visible.
     hidden = _OVERRIDE_ANNOTATIONS if transition.edits_override else _HOLD_ANNOTATIONS
     if verdict.old is not None and verdict.new is not None:
         old, new = _without_annotations(verdict.old, hidden), _without_annotations(verdict.new, hidden)
         verdict = replace(verdict, old=old, new=new, changes=changes(old, new))
+
     if transition.new_pin.held_by:
-        return replace(verdict, detail=kept_detail(transition), kept_by_override=True)
-    return verdict
+        # The rollout skips a held Application, so a change to the Application itself is kept too.
+        verdict = replace(verdict, detail=kept_detail(transition), kept_by_override=True)
+
+    is_created = verdict.old is None
+    if is_created or verdict.changes or verdict.risks:
+        yield verdict
 
 
 def _without_annotations(application: Manifest, keys: frozenset[str]) -> Manifest:

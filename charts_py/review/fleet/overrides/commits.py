@@ -38,7 +38,7 @@ class Transition:
 
     @property
     def stays(self) -> bool:
-        """Whether the Application keeps its commit, whichever one it really has."""
+        """Whether the Application stays at its commit, whichever one it really has."""
         return _stays(self.old_pin, self.new_pin)
 
 

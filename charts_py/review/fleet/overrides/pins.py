@@ -10,7 +10,7 @@ from charts_py.resources.argocd.deployed import Deployed
 
 
 class Pin(NamedTuple):
-    """Why an Application stays at a commit. If both fields are empty, it follows the branch."""
+    """Why an Application stays pinned to one commit. If both fields are empty, it receives new commits."""
 
     override: str = ""
     """The commit of its own override."""
