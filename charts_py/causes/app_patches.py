@@ -12,6 +12,7 @@ from typing import Any, Final
 from charts_py.causes.app_sources import AppSource, Line, is_from_app, overlaps, read_sources
 from charts_py.causes.attribution import changed_fields, pointer_to_path, source_at
 from charts_py.causes.line_edits import SourceText
+from charts_py.contract import path_checks
 from charts_py.contract.accessors import value_at_field
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
@@ -41,7 +42,7 @@ class AppPatches:
 
     def in_region(self, region: Region) -> Iterator[AppPatch]:
         directory = self._root / GENERATED / region.path
-        if not directory.is_dir():
+        if not path_checks.is_dir(directory):
             return
         recorded = read_sources(directory)
 
@@ -91,7 +92,7 @@ class AppPatches:
     @cached_property
     def _code(self) -> dict[Line, str]:
         code = {}
-        for file in sorted((self._root / APP).parent.rglob("*.py")):
+        for file in sorted(path_checks.rglob((self._root / APP).parent, "*.py")):
             if file.name.startswith("test_"):
                 continue
             path = file.relative_to(self._root).as_posix()

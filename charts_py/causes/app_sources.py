@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal, NamedTuple, get_args
 
+from charts_py.contract import path_checks
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import APP, SOURCE_MAP_FILE
 from charts_py.inputs.documents import parse_json
@@ -49,7 +50,7 @@ class AppSource:
 
 
 def find_source_files(region_directory: Path) -> list[Path]:
-    return sorted(region_directory.rglob(SOURCE_MAP_FILE))
+    return sorted(path_checks.rglob(region_directory, SOURCE_MAP_FILE))
 
 
 def parse_sources(content: bytes | None) -> list[AppSource]:

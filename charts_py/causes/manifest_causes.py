@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import cache, cached_property
 from pathlib import Path
 
+from charts_py.contract import path_checks
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import MissingToolError
 from charts_py.fleet.raw_file import RawFleetFile
@@ -92,7 +93,7 @@ class ManifestCauses:
         """Return the changed files that any kustomization of a region reads, or that were one."""
         others = tuple(self._other_scopes(environment, region))
         inputs = {path for path in self._edited_sources(environment, region) if Path(path).name in FILE_NAMES}
-        for file in (self._root / "fleet/manifests").rglob("[Kk]ustomization*"):
+        for file in path_checks.rglob(self._root / "fleet/manifests", "[Kk]ustomization*"):
             path = file.relative_to(self._root).as_posix()
             if file.name in FILE_NAMES and not path.startswith(others):
                 inputs.update(self._kustomize_inputs(path))
@@ -118,7 +119,8 @@ class ManifestCauses:
 
     def _other_scopes(self, environment: str, region: str) -> list[str]:
         file = self._fleet_file(environment)
-        environments = {path.stem for path in (self._root / "fleet").glob("*.yaml")} - {environment}
+        fleet_files = path_checks.glob(self._root / "fleet", "*.yaml")
+        environments = {path.stem for path in fleet_files} - {environment}
         regions = {f"{environment}/{name}" for name in (file.regions if file else ()) if name != region}
         return [f"fleet/manifests/{name}/" for name in (*environments, *regions)]
 
@@ -134,7 +136,7 @@ class ManifestCauses:
     @cached_property
     def _changed_links(self) -> list[str]:
         in_manifests = (self._name(path) for path in self._paths if path.startswith("fleet/manifests/"))
-        return [name for name in in_manifests if Path(name).is_symlink()]
+        return [name for name in in_manifests if path_checks.is_symlink(Path(name))]
 
     @cached_property
     def _manifest_locations(self) -> Callable[[str, str], Mapping[ObjectId, tuple[str, int]]]:

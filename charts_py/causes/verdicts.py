@@ -21,6 +21,7 @@ from charts_py.causes.changed_configurations import changed_configurations
 from charts_py.causes.fleet_versions import FleetVersions
 from charts_py.causes.manifest_causes import ManifestCauses
 from charts_py.causes.setting_changes import ABSENT, SettingChange
+from charts_py.contract import path_checks
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import (
@@ -116,7 +117,7 @@ class Sources:
         self._upgraded = any(path.startswith(_NOVACRON_PATHS) for path in paths)
         self._fleet = cache(self._read_fleet)
         self._replays: dict[str, Replay] = {}
-        self._has_app = APP in self._paths or (root / APP).is_file()
+        self._has_app = APP in self._paths or path_checks.is_file(root / APP)
         self._source_map = lru_cache(maxsize=1)(self._read_source_map)
         self._app_edits = AppEdits(root, sources, self._read_at_base)
         self._unmatched_app_lines: list[Cause | str] = []
@@ -135,7 +136,7 @@ class Sources:
     def waivers(self) -> dict[str, Sequence[Mapping[str, Any]]]:
         """Return the waivers of each environment in the working tree. An unreadable fleet file has none."""
         waivers: dict[str, Sequence[Mapping[str, Any]]] = {}
-        for path in (self._root / "fleet").glob("[!.]*.yaml"):
+        for path in path_checks.glob(self._root / "fleet", "[!.]*.yaml"):
             file = self.fleet_file(path.stem)
             waivers[path.stem] = file.waivers if file else ()
         return waivers
@@ -345,7 +346,10 @@ class Sources:
     @cached_property
     def _environments(self) -> set[str]:
         """The environments that have a fleet file before or after the change."""
-        return {*(path.stem for path in (self._root / "fleet").glob("*.yaml")), *self._changed_environments}
+        return {
+            *(path.stem for path in path_checks.glob(self._root / "fleet", "*.yaml")),
+            *self._changed_environments,
+        }
 
     def _argocd_causes(
         self, verdict: Verdict, user_objects: _UserObjects, *, is_simple: bool

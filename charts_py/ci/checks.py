@@ -25,6 +25,7 @@ from charts_py.ci.job import (
     write_code_quality,
     write_gitlab_artifact,
 )
+from charts_py.contract import path_checks
 from charts_py.contract.accessors import texts
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import APP
@@ -78,7 +79,7 @@ def _base_warnings(base: str) -> list[str]:
         run_git(Path(), "worktree", "add", "--detach", checkout, base)
         try:
             fleet = Path(checkout, path_in_git_repository(Path()))
-            if not fleet.is_dir():
+            if not path_checks.is_dir(fleet):
                 return []
             result = novacron("synth", "--check", "--json", capture=True, directory=fleet)
             return _read_warnings(result.stdout)
@@ -127,7 +128,7 @@ def _exclude_gitlab_files() -> None:
 
 
 def _run_app_tests(job: Job) -> bool:
-    if not Path(APP).exists():
+    if not path_checks.exists(Path(APP)):
         return True
     if subprocess.call([program("pip"), "install", "pytest"]) != 0:
         return False

@@ -7,6 +7,7 @@ import tempfile
 from pathlib import Path
 
 from charts_py.ci.job import novacron, program, variable
+from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import GENERATED
 from charts_py.inputs.git import git_paths
@@ -24,7 +25,7 @@ def dry_run_regions() -> bool:
         kubeconfig.write_text(variable("NOVACRON_KUBECONFIG"), "utf-8")
         for region in _contexts(kubeconfig):
             directory = f"{GENERATED}/{region}"
-            if Path(directory).is_dir() and git_paths(Path(), "ls-files", "--", directory):
+            if path_checks.is_dir(Path(directory)) and git_paths(Path(), "ls-files", "--", directory):
                 result = novacron(
                     "dry-run", region, "--context", region, variables={"KUBECONFIG": str(kubeconfig)}
                 )

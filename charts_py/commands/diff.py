@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from charts_py.commands import ROOT_OPTION, cluster_option, exit_codes, fetch_option
+from charts_py.contract import path_checks
 from charts_py.contract.program import terminal
 from charts_py.contract.program.user_error import UserError
 from charts_py.synth.streams import print_json, print_output
@@ -150,7 +151,7 @@ def _build_directory_report(arguments: argparse.Namespace, *, full: bool) -> Rep
     if arguments.synth_check:
         raise UserError("--synth-check applies only to a fleet repository; remove it or --directory")
     directory = arguments.root / arguments.directory
-    if directory.is_file():
+    if path_checks.is_file(directory):
         raise UserError(f"{directory} is not a directory; pass the directory of the manifests to --directory")
     snapshot = Snapshot.of_working_tree(directory)
     base = resolve_base(snapshot.root, arguments.base)

@@ -15,7 +15,7 @@ from pathlib import Path
 from charts_py import contexts
 from charts_py.commands import doctor_hub, exit_codes
 from charts_py.commands.region_options import select_region
-from charts_py.contract import distributions
+from charts_py.contract import distributions, path_checks
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.version_order import version_numbers
 from charts_py.doctor.cluster import check_cluster
@@ -156,8 +156,8 @@ def _local_checks(directory: Path) -> Iterator[Check]:
         yield _check_program(tool, needed=False, advice=advice)
     yield Check(
         name="fleet",
-        found=str(directory / "fleet") if (directory / "fleet").is_dir() else "missing",
-        ok=(directory / "fleet").is_dir(),
+        found=str(directory / "fleet") if path_checks.is_dir(directory / "fleet") else "missing",
+        ok=path_checks.is_dir(directory / "fleet"),
         advice="change to the directory that contains fleet/, or create one with `novacron init`",
     )
     yield Check(

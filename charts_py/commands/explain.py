@@ -6,6 +6,7 @@ import argparse
 
 from charts_py.causes.explain import explain, render_rows
 from charts_py.commands import ROOT_OPTION, exit_codes
+from charts_py.contract import path_checks
 from charts_py.contract.repository import APP
 from charts_py.fleet.read import read_sources
 from charts_py.synth.streams import print_json, print_output
@@ -29,7 +30,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     sources = read_sources(arguments.root / "fleet")
     rows = explain(sources, " ".join(arguments.path))
-    if (arguments.root / APP).is_file():
+    if path_checks.is_file(arguments.root / APP):
         from charts_py.causes.app_overrides import with_app_overrides
 
         regions = [region for source in sources for region in source.environment.regions]

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Mapping, Sequence
 from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from charts_py.commands import fetch_option
+from charts_py.contract import path_checks
 from charts_py.contract.accessors import text
 from charts_py.contract.repository import APP, GENERATED
 from charts_py.contract.risks import RiskRule
@@ -156,7 +156,7 @@ def _with_chart_objects(
 
 def _with_missing_image_entries(root: Path, verdicts: list[Verdict]) -> list[Verdict]:
     """A fleet without image files does not load their reader."""
-    if not (root / "fleet/images").is_dir():
+    if not path_checks.is_dir(root / "fleet/images"):
         return verdicts
 
     from charts_py.review.fleet.untagged_images import with_missing_entries
@@ -172,14 +172,14 @@ def _check_freshness(
         return Report(risks=[_CHECK_FAILED])
     if synth_check is not None:
         return Report()
-    if paths and os.path.lexists(root / APP):
+    if paths and (path_checks.is_symlink(root / APP) or path_checks.exists(root / APP)):
         return Report(not_evaluated=[_APP_NOT_RUN])
     return Report(risks=_outdated_risks(root, paths, regenerated=regenerated))
 
 
 def _review_kustomizations(root: Path, base: str, sources: Sources, *, fetch: bool) -> Report:
     """Return the edits without effect in kustomizations. A fleet that has none does not load a renderer."""
-    if not (root / "fleet/manifests").is_dir():
+    if not path_checks.is_dir(root / "fleet/manifests"):
         return Report()
     from charts_py.fleet.custom_manifests import find_kustomizations
 
@@ -196,7 +196,7 @@ def _app_file_risks(root: Path, base: str, paths: Sequence[str], sources: Source
     """Check the app's changed YAML files. Any other change does not load a renderer."""
     in_app = [path for path in paths if path.startswith("fleet/app/") and "/templates/" not in path]
     yaml_paths = [path for path in in_app if path.endswith((".yaml", ".yml"))]
-    if not yaml_paths or not (root / APP).is_file():
+    if not yaml_paths or not path_checks.is_file(root / APP):
         return []
 
     from charts_py.review.fleet.app_files import repeated_key_risks

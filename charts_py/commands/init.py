@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from charts_py.commands import exit_codes, init_target
-from charts_py.contract import names
+from charts_py.contract import names, path_checks
 from charts_py.contract.accessors import sequence
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
@@ -163,7 +163,7 @@ def _check_name(option: str, name: str) -> None:
 
 
 def _create_starter_files(root: Path, files: Mapping[str, str]) -> _Outcome:
-    fleet_files = list((root / "fleet").glob("*.yaml"))
+    fleet_files = list(path_checks.glob(root / "fleet", "*.yaml"))
     outcome = _Outcome(kept=sorted(fleet_files))
     for name, text in files.items():
         if fleet_files and name.startswith("fleet/"):
@@ -173,7 +173,7 @@ def _create_starter_files(root: Path, files: Mapping[str, str]) -> _Outcome:
 
 
 def _create_example_app(root: Path, outcome: _Outcome) -> None:
-    if (root / APP).exists():
+    if path_checks.exists(root / APP):
         outcome.kept.append(root / APP)  # The example's test would fail against another app.
         return
     for name, text in app_files(runtime=_has_runtime_everywhere(root)).items():
@@ -182,7 +182,7 @@ def _create_example_app(root: Path, outcome: _Outcome) -> None:
 
 def _has_runtime_everywhere(root: Path) -> bool:
     """Return whether an app can refer to NovaCron's own workloads in every environment."""
-    fleet_files = map(read_raw_fleet_file, (root / "fleet").glob("*.yaml"))
+    fleet_files = map(read_raw_fleet_file, path_checks.glob(root / "fleet", "*.yaml"))
     return all(file is None or file.root.value.get("runtime") is not False for file in fleet_files)
 
 

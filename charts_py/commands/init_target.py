@@ -10,7 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from charts_py.contract import labels
+from charts_py.contract import labels, path_checks
 from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.clouds import CLOUDS
 from charts_py.contract.program.user_error import UserError
@@ -60,7 +60,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def find_target(arguments: argparse.Namespace) -> Target | None:
     """Return the target, or None if the fleet file exists or comes from a NovaCronCluster."""
     root: Path = arguments.folder
-    if arguments.from_cluster is not None or any((root / "fleet").glob("*.yaml")):
+    if arguments.from_cluster is not None or any(path_checks.glob(root / "fleet", "*.yaml")):
         if arguments.provider or arguments.kubernetes or arguments.repo_url:
             raise UserError(
                 "--provider, --kubernetes and --repo-url do not apply to an existing fleet or to "

@@ -16,7 +16,7 @@ from charts_py import contexts
 from charts_py.commands import exit_codes
 from charts_py.commands.region_options import add_arguments as add_arguments
 from charts_py.commands.region_options import select_region
-from charts_py.contract import labels, names
+from charts_py.contract import labels, names, path_checks
 from charts_py.contract.accessors import mapping, mappings, text, texts
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
@@ -87,12 +87,12 @@ def run(arguments: argparse.Namespace) -> int:
 
 def _generated_objects(root: Path, region: Region) -> set[ObjectId]:
     """Return the objects of the region and its neighbors, and those that the environment has in Karmada."""
-    files = list((root / GENERATED / region.path).rglob("*.yaml"))
-    if not (root / GENERATED / region.path).is_dir():
+    files = list(path_checks.rglob(root / GENERATED / region.path, "*.yaml"))
+    if not path_checks.is_dir(root / GENERATED / region.path):
         raise UserError(f"{GENERATED}/{region.path} does not exist; run novacron synth")
-    files += (root / GENERATED / region.environment).glob(f"*/{names.FEDERATION}/**/*.yaml")
+    files += path_checks.glob(root / GENERATED / region.environment, f"*/{names.FEDERATION}/**/*.yaml")
     for neighbor in region.neighbors:
-        files += (root / GENERATED / neighbor.path).rglob("*.yaml")
+        files += path_checks.rglob(root / GENERATED / neighbor.path, "*.yaml")
     return set(filter(None, (identity_of_file(file.name) for file in files)))
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.commands import ROOT_OPTION, exit_codes
+from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.schema.patterns import IMAGE_REGISTRY, SEMVER
@@ -76,7 +77,7 @@ def _fleet_images(fleet_dir: Path) -> tuple[Images, str]:
 
     All regions must run the same operator image from a named registry.
     """
-    regions = read_regions(fleet_dir) if fleet_dir.is_dir() else ()
+    regions = read_regions(fleet_dir) if path_checks.is_dir(fleet_dir) else ()
     region_by_image = {region.image("operator"): region for region in regions}
     if len(region_by_image) == 1:
         (region,) = region_by_image.values()

@@ -23,7 +23,7 @@ from charts_py.commands.override_hub import (
     read_from_hub,
 )
 from charts_py.commands.release import select_files
-from charts_py.contract import labels, names
+from charts_py.contract import labels, names, path_checks
 from charts_py.contract.program.command_line import StoreOnce
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import layer_directory
@@ -183,7 +183,9 @@ def _layers_in(root: Path, environment: Environment, region: str) -> list[str]:
 
 def _regions_with(root: Path, environment: Environment, layer: str) -> list[str]:
     regions = [region.name for region in environment.regions]
-    return [name for name in regions if (root / layer_directory(environment.name, name, layer)).is_dir()]
+    return [
+        name for name in regions if path_checks.is_dir(root / layer_directory(environment.name, name, layer))
+    ]
 
 
 def _with_applications(arguments: argparse.Namespace, layer: Layer, selected: Sequence[Target]) -> Layer:

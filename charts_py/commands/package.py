@@ -7,6 +7,7 @@ from pathlib import Path
 from shlex import quote
 
 from charts_py.commands import ROOT_OPTION, exit_codes
+from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import GENERATED
 from charts_py.fleet.read import read_regions
@@ -83,7 +84,7 @@ def _write_chart(directory: Path, files: dict[str, bytes]) -> None:
     Chart.yaml is removed first and written last, so that Helm cannot install an incomplete chart.
     """
     for old in _previous_chart_entries(directory):
-        if old.is_dir():
+        if path_checks.is_dir(old):
             old.rmdir()
         else:
             old.unlink()
@@ -99,12 +100,23 @@ def _previous_chart_entries(directory: Path) -> list[Path]:
     Raises:
         UserError: The directory contains anything other than an unmodified chart from an earlier run.
     """
-    if not directory.exists() or (directory.is_dir() and not any(directory.iterdir())):
+    if not path_checks.exists(directory) or (path_checks.is_dir(directory) and not any(directory.iterdir())):
         return []
-    entries = sorted(directory.rglob("*"), reverse=True) if (directory / CHART_FILE).is_file() else []
-    regular = all(not each.is_symlink() and (each.is_file() or each.is_dir()) for each in entries)
+    entries = (
+        sorted(path_checks.rglob(directory, "*"), reverse=True)
+        if path_checks.is_file(directory / CHART_FILE)
+        else []
+    )
+    regular = all(
+        not path_checks.is_symlink(each) and (path_checks.is_file(each) or path_checks.is_dir(each))
+        for each in entries
+    )
     if not regular or not is_unmodified(
-        {each.relative_to(directory).as_posix(): each.read_bytes() for each in entries if each.is_file()}
+        {
+            each.relative_to(directory).as_posix(): each.read_bytes()
+            for each in entries
+            if path_checks.is_file(each)
+        }
     ):
         raise UserError(
             f"--output {directory} is neither an empty directory nor an unmodified chart from an earlier "
@@ -116,7 +128,7 @@ def _previous_chart_entries(directory: Path) -> list[Path]:
 def _read_manifests(directory: Path) -> dict[str, bytes]:
     manifests = {
         file.relative_to(directory).as_posix(): file.read_bytes()
-        for file in sorted(directory.rglob("*.yaml"))
+        for file in sorted(path_checks.rglob(directory, "*.yaml"))
         if file.name != INDEX_NAME
     }
     if not manifests:

@@ -19,6 +19,7 @@ from charts_py.commands.release_versions import (
     promoted_versions,
     version_of,
 )
+from charts_py.contract import path_checks
 from charts_py.contract.image_reference import Image
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema.patterns import IMAGE_DIGEST, IMAGE_REGISTRY, SEMVER
@@ -342,7 +343,7 @@ def _plan_image_file(plan: _Plan, pair: FilePair) -> None:
     if not references:
         return
 
-    content = target.path.read_bytes() if target.path.exists() else b""
+    content = target.path.read_bytes() if path_checks.exists(target.path) else b""
     plan.contents[target.path] = edited_content(target, content, references)
 
     for name, reference in references.items():

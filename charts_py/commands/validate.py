@@ -6,6 +6,7 @@ import argparse
 from pathlib import Path
 
 from charts_py.commands import cluster_option, exit_codes, fetch_option
+from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.rule_aliases import current_rule_id
@@ -103,7 +104,7 @@ def _check_arguments(arguments: argparse.Namespace) -> None:
         print_diagnostic(f"warning: {warning}")
 
     for directory in filter(None, (arguments.directory, arguments.schemas)):
-        if not directory.is_dir():
+        if not path_checks.is_dir(directory):
             raise UserError(f"{directory} is not a directory; name the directory that contains the files")
     for rule in arguments.ignore:
         if rule not in RULE_DOCS:

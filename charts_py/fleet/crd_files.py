@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.argocd.objects import is_crd
 from charts_py.contract.manifest import Manifest
 from charts_py.fleet.manifest_file import SUFFIXES, read_documents
@@ -23,8 +24,8 @@ def read_crds(schemas: Path) -> Iterator[tuple[Path, Manifest]]:
     Raises:
         FleetError: A file cannot be read or parsed.
     """
-    for file in sorted([*schemas.glob("*"), *schemas.glob("*/*")]):
-        if file.suffix.lower() not in SUFFIXES or file.name.startswith(".") or not file.is_file():
+    for file in sorted([*path_checks.glob(schemas, "*"), *path_checks.glob(schemas, "*/*")]):
+        if file.suffix.lower() not in SUFFIXES or file.name.startswith(".") or not path_checks.is_file(file):
             continue
         try:
             data = read_limited(file)

@@ -8,6 +8,7 @@ from functools import cache, cached_property
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import GENERATED, SCHEMAS
 from charts_py.fleet.check import FleetSource
@@ -33,7 +34,7 @@ def attach_custom_manifests(
     fleet: Path, sources: Sequence[FleetSource]
 ) -> tuple[list[FleetSource], list[Problem]]:
     directory = fleet / MANIFESTS_DIR
-    if not directory.exists() and not directory.is_symlink():
+    if not path_checks.exists(directory) and not path_checks.is_symlink(directory):
         return list(sources), []
     library = _ManifestIndex(fleet)
     library.check_top_level()
@@ -82,18 +83,20 @@ class _ManifestIndex:
         # The region names come from the unvalidated files, so that an error in a fleet file does not also
         # cause errors about its manifest directories.
         files = {
-            file.stem: read_raw_fleet_file(file) for file in sorted(fleet.glob("*.y*ml")) if file.is_file()
+            file.stem: read_raw_fleet_file(file)
+            for file in sorted(path_checks.glob(fleet, "*.y*ml"))
+            if path_checks.is_file(file)
         }
         self._regions = {name: file.regions if file else () for name, file in files.items()}
 
     def check_top_level(self) -> None:
         known = (*self._regions, ALL_ENVIRONMENTS)
         for entry in list_directory(self._fleet / MANIFESTS_DIR, self.problems):
-            if entry.is_dir() and entry.name not in known:
+            if path_checks.is_dir(entry) and entry.name not in known:
                 message = "unknown environment, so the directory would be ignored"
                 suggestion = closest_match(entry.name, known)
                 self.problems.append(file_problem(entry, message, allowed=known, nearest=suggestion))
-            elif not entry.is_dir() and not is_documentation(entry):
+            elif not path_checks.is_dir(entry) and not is_documentation(entry):
                 message = "the file belongs to no environment; move it into a subdirectory"
                 self.problems.append(file_problem(entry, message, allowed=known))
 
@@ -133,7 +136,11 @@ class _ManifestIndex:
     @cached_property
     def _known_regions(self) -> Collection[str]:
         """The regions of all environments, including removed regions that still have generated manifests."""
-        generated = (each.name for each in (self._fleet.parent / GENERATED).glob("*/*") if each.is_dir())
+        generated = (
+            each.name
+            for each in path_checks.glob(self._fleet.parent / GENERATED, "*/*")
+            if path_checks.is_dir(each)
+        )
         return {*generated, *(region for regions in self._regions.values() for region in regions)}
 
     @cached_property

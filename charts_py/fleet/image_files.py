@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.image_reference import Image
 from charts_py.contract.schema.patterns import DNS_LABEL, IMAGE
 from charts_py.contract.schema.setting import matches
@@ -119,7 +120,7 @@ def _unknown_regions(files: Iterable[ImageFile], regions: tuple[str, ...]) -> It
 def read_image_files(fleet: Path) -> tuple[list[ImageFile], list[Problem]]:
     files: list[ImageFile] = []
     problems: list[Problem] = []
-    environments = sorted(path.stem for path in fleet.glob(f"*{_SUFFIX}"))
+    environments = sorted(path.stem for path in path_checks.glob(fleet, f"*{_SUFFIX}"))
     for path in _find_files(fleet / IMAGES_DIR, environments, problems):
         try:
             with path.open("rb") as stream:
@@ -134,15 +135,15 @@ def _find_files(directory: Path, environments: Collection[str], problems: list[P
         f"this would be ignored; image files belong in {directory.as_posix()}/NAMESPACE/ENVIRONMENT{_SUFFIX}"
     )
     file_names = tuple(f"{name}{_SUFFIX}" for name in environments)
-    for team in list_directory(directory, problems) if directory.is_dir() else ():
-        if not team.is_dir():
+    for team in list_directory(directory, problems) if path_checks.is_dir(directory) else ():
+        if not path_checks.is_dir(team):
             if team.suffix in (_SUFFIX, ".yml"):
                 problems.append(file_problem(team, misplaced))
             continue
         for path in list_directory(team, problems):
-            if path.name in file_names and path.is_file() and matches(DNS_LABEL, team.name):
+            if path.name in file_names and path_checks.is_file(path) and matches(DNS_LABEL, team.name):
                 yield path
-            elif path.name in file_names and path.is_file():
+            elif path.name in file_names and path_checks.is_file(path):
                 problems.append(file_problem(team, "the name is not a valid namespace name"))
             elif path.suffix in (_SUFFIX, ".yml") or any(path.glob("**/*.y*ml")):
                 nearest = closest_match(path.name, file_names)

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from charts_py.contract import path_checks
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.schema.patterns import DNS_LABEL
 from charts_py.contract.schema.setting import matches
@@ -21,6 +22,8 @@ from charts_py.inputs.text import read_limited
 
 SETTINGS_FILE: Final = ".novacron.yaml"
 """The file that sets the default namespace of its directory, and marks the directory as an app directory."""
+
+BROKEN_SYMLINK: Final = "broken symlink; restore its target or remove it"
 
 _DOCUMENTATION: Final = re.compile(
     r".*\.(md|markdown|rst|adoc|png|svg)|(README|LICENSE|LICENCE|NOTICE|NOTES|CHANGELOG|AUTHORS|MAINTAINERS)"
@@ -68,7 +71,7 @@ class Kustomization(NamedTuple):
 
 
 def is_documentation(entry: Path) -> bool:
-    return _DOCUMENTATION.fullmatch(entry.name) is not None and not entry.is_dir()
+    return _DOCUMENTATION.fullmatch(entry.name) is not None and not path_checks.is_dir(entry)
 
 
 def list_directory(directory: Path, problems: list[Problem]) -> list[Path]:
@@ -78,11 +81,11 @@ def list_directory(directory: Path, problems: list[Problem]) -> list[Path]:
     """
     try:
         entries = [entry for entry in sorted(directory.iterdir()) if not entry.name.startswith(".")]
-        broken = [entry for entry in entries if not entry.exists()]
+        broken = [entry for entry in entries if not path_checks.exists(entry)]
     except OSError as error:
         problems.append(file_problem(directory, f"cannot list the directory: {error.strerror}"))
         return []
-    problems += (file_problem(entry, "broken symlink; restore its target or remove it") for entry in broken)
+    problems += (file_problem(entry, BROKEN_SYMLINK) for entry in broken)
     return [entry for entry in entries if entry not in broken]
 
 
@@ -115,7 +118,7 @@ class DirectoryReader:
                 yield Kustomization(file, scope.build_options)
 
     def _find_sources(self, directory: Path, scope: _Scope) -> Iterator[_Source]:
-        if not directory.is_dir():
+        if not path_checks.is_dir(directory):
             return
         if (resolved := directory.resolve()) in scope.parents:
             self._report(directory, "symlink loop: the link points to a directory that contains it")
@@ -145,11 +148,11 @@ class DirectoryReader:
         self, entries: Collection[Path], scope: _Scope, *, has_kustomization: bool
     ) -> Iterator[_Source]:
         for entry in entries:
-            if entry.is_dir() and not scope.region and entry.name in self.regions:
+            if path_checks.is_dir(entry) and not scope.region and entry.name in self.regions:
                 yield from self._find_sources(entry, replace(scope, region=entry.name))
             elif has_kustomization:
                 continue  # The kustomization decides which files are used.
-            elif entry.is_dir():
+            elif path_checks.is_dir(entry):
                 yield from self._sources_of_app(entry, scope)
             elif not is_documentation(entry):
                 yield _Source(entry, scope)
@@ -165,7 +168,7 @@ class DirectoryReader:
         suggestion = closest_match(name, self.regions)
         if suggestion is None and name not in self.other_regions and not _CLOUD_REGION.fullmatch(name):
             return True
-        if (directory / SETTINGS_FILE).is_file():
+        if path_checks.is_file(directory / SETTINGS_FILE):
             return True
         message = (
             "unknown region. Rename or remove the directory or, if it holds an app for every region, create "
@@ -177,7 +180,7 @@ class DirectoryReader:
         return False
 
     def _read_settings(self, file: Path) -> dict[str, str]:
-        if not file.exists() and not file.is_symlink():
+        if not path_checks.exists(file) and not path_checks.is_symlink(file):
             return {}
         settings = [
             value for _, value in read_documents(self._read_bytes(file), file.as_posix(), self.problems)
@@ -216,7 +219,7 @@ class DirectoryReader:
 
     def _read_bytes(self, file: Path) -> bytes:
         try:
-            if file.is_file():  # reading a named pipe would block
+            if path_checks.is_file(file):  # reading a named pipe would block
                 return read_limited(file)
             self._report(file, "not a regular file")
         except OSError as error:

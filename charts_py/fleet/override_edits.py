@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from charts_py.contract import path_checks
 from charts_py.contract.settings.delivery import LayerSettings
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource
@@ -50,7 +51,7 @@ def plan_override_edit(
     path, fleet_path = root / file.path, Path(source.source.file)
 
     contents = {}
-    original = path.read_bytes() if path.exists() else b""
+    original = path.read_bytes() if path_checks.exists(path) else b""
     if (edited := _edited(original, path.as_posix(), changed)) != original:
         contents[path] = edited
 

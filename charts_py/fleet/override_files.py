@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.repository import OVERRIDES
 from charts_py.contract.settings.delivery import LayerSettings
 from charts_py.fleet.check import FleetSource
@@ -69,9 +70,9 @@ def attach_overrides(
     """Return the sources with the overrides of their files, and append every error to `problems`."""
     directory = fleet / OVERRIDES_DIR
     by_name = {source.environment.name: source for source in sources}
-    file_names = tuple(sorted(path.name for path in fleet.glob("[!.]*.yaml")))
+    file_names = tuple(sorted(path.name for path in path_checks.glob(fleet, "[!.]*.yaml")))
 
-    for path in _yaml_files(directory, problems) if directory.is_dir() else ():
+    for path in _yaml_files(directory, problems) if path_checks.is_dir(directory) else ():
         if path.parent == directory or path.name not in file_names:
             message = f"this file would be ignored; overrides belong in {OVERRIDES}/LAYER/ENVIRONMENT.yaml"
             nearest = None if path.name in file_names else closest_match(path.name, file_names)
@@ -86,14 +87,14 @@ def _yaml_files(directory: Path, problems: list[Problem]) -> Iterator[Path]:
     for entry in list_directory(directory, problems):
         if entry.suffix.lower() in (".yaml", ".yml"):
             yield entry
-        elif entry.is_dir() and entry.is_symlink():
+        elif path_checks.is_dir(entry) and path_checks.is_symlink(entry):
             problems.append(file_problem(entry, "a layer's directory cannot be a symlink; copy its files"))
-        elif entry.is_dir():
+        elif path_checks.is_dir(entry):
             yield from _yaml_files(entry, problems)
 
 
 def _read(path: Path, problems: list[Problem]) -> YamlDocument | None:
-    if not path.is_file():
+    if not path_checks.is_file(path):
         problems.append(file_problem(path, "not a regular file"))
         return None
     try:

@@ -6,12 +6,14 @@ import stat
 from collections.abc import Iterator
 from pathlib import Path
 
+from charts_py.contract import path_checks
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.custom_manifests import ALL_ENVIRONMENTS, MANIFESTS_DIR, attach_custom_manifests
 from charts_py.fleet.image_files import IMAGES_DIR, attach_team_images
+from charts_py.fleet.manifest_directory import BROKEN_SYMLINK
 from charts_py.fleet.override_files import OVERRIDES_DIR, attach_overrides
 from charts_py.fleet.problem import FleetError, Problem, file_problem
 from charts_py.fleet.shared_clusters import attach_neighbors, cluster_problems
@@ -69,12 +71,23 @@ def read_for_environment(directory: Path, name: str) -> tuple[tuple[FleetSource,
 def _is_team_file_of(problem: Problem, directory: Path, environment: str) -> bool:
     """Return whether an invalid image or override file can affect an environment, as a misnamed one can."""
     file = Path(problem.file)
-    is_other = file.stem != environment and (directory / f"{file.stem}{SUFFIX}").is_file()
+    is_other = file.stem != environment and path_checks.is_file(directory / f"{file.stem}{SUFFIX}")
     return not is_other and any(file.is_relative_to(directory / name) for name in (IMAGES_DIR, OVERRIDES_DIR))
 
 
 def _read_all(location: Path) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
     problems: list[Problem] = []
+    try:
+        sources = _read_valid(location, problems)
+    except OSError as error:
+        # Nothing is known about the inputs behind this path, so no environment is valid.
+        unreadable = file_problem(Path(error.filename or location), f"cannot be read: {error.strerror}")
+        is_reported = any(problem.file == unreadable.file for problem in problems)
+        raise FleetError(problems if is_reported else [*problems, unreadable]) from error
+    return tuple(sources), tuple(problems)
+
+
+def _read_valid(location: Path, problems: list[Problem]) -> list[FleetSource]:
     sources: list[FleetSource] = []
     for file in _find_fleet_files(location, problems):
         checked = _read_file(file)
@@ -84,17 +97,26 @@ def _read_all(location: Path) -> tuple[tuple[FleetSource, ...], tuple[Problem, .
             problems += checked
     problems += cluster_problems(sources)
     sources = attach_neighbors(sources)
-    if location.is_dir():
+    if path_checks.is_dir(location):
+        problems += _unreachable_inputs(location)
         sources, manifest_problems = attach_custom_manifests(location, sources)
         sources, image_problems = attach_team_images(location, sources)
         problems += (*manifest_problems, *image_problems)
         sources = attach_overrides(location, sources, problems)
-    return tuple(sources), tuple(problems)
+    return sources
+
+
+def _unreachable_inputs(fleet: Path) -> Iterator[Problem]:
+    """Report broken symlinks in place of optional inputs, which would otherwise count as deleted."""
+    app_directory = fleet / _APP.parent.name
+    for path in (fleet / IMAGES_DIR, fleet / OVERRIDES_DIR, app_directory, app_directory / _APP.name):
+        if path_checks.is_symlink(path) and not path_checks.exists(path):
+            yield file_problem(path, BROKEN_SYMLINK)
 
 
 def _find_fleet_files(location: Path, problems: list[Problem]) -> Iterator[Path]:
-    if not location.is_dir():
-        if location.exists():
+    if not path_checks.is_dir(location):
+        if path_checks.exists(location):
             yield location
         else:
             problems.append(
@@ -115,9 +137,11 @@ def _find_fleet_files(location: Path, problems: list[Problem]) -> Iterator[Path]
                 file_problem(entry, f"this file would be ignored; rename it to {entry.stem}{SUFFIX}")
             )
         has_other_yaml = entry.name in (MANIFESTS_DIR, IMAGES_DIR, OVERRIDES_DIR) or (
-            entry.name == _APP.parent.name and (entry / _APP.name).is_file()
+            entry.name == _APP.parent.name and path_checks.is_file(entry / _APP.name)
         )
-        for file in sorted(entry.glob("**/*.y*ml")) if entry.is_dir() and not has_other_yaml else ():
+        if has_other_yaml or not path_checks.is_dir(entry):
+            continue
+        for file in sorted(entry.glob("**/*.y*ml")):
             message = f"this file would be ignored; move it to {(location / file.name).as_posix()}"
             problems.append(file_problem(file, message))
     files = [entry for entry in visible if entry.suffix == SUFFIX]

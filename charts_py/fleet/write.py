@@ -6,6 +6,7 @@ import os
 import shutil
 from pathlib import Path
 
+from charts_py.contract import path_checks
 from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.problem import FleetError
 from charts_py.fleet.yaml_reader import read_yaml
@@ -32,7 +33,7 @@ def write_files(edited: dict[Path, bytes]) -> None:
             staged.append((temporary, target))
             target.parent.mkdir(exist_ok=True)
             temporary.write_bytes(data)
-            if target.exists():
+            if path_checks.exists(target):
                 shutil.copymode(target, temporary)
         for temporary, target in staged:
             temporary.replace(target)

@@ -15,7 +15,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from charts_py.contract import names
+from charts_py.contract import names, path_checks
 from charts_py.contract.accessors import mappings
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.repository import GENERATED, GRANTS_FILE
@@ -159,7 +159,7 @@ def parse_record(content: bytes | None) -> dict[Grant, State]:
 
 def recorded_grants(root: Path, region: str) -> Iterator[Grant]:
     """Yield the kept and the revoked grants of a region in the working tree."""
-    for file in root.glob(Owner(region, f"{names.APP_PART}/*").record_path):
+    for file in path_checks.glob(root, Owner(region, f"{names.APP_PART}/*").record_path):
         yield from parse_record(read_file(file))
 
 

@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from charts_py.contract import path_checks
 from charts_py.contract.argocd.objects import is_hook
 from charts_py.contract.repository import ARGOCD, GENERATED, containing_layer_directory
 from charts_py.fleet.yaml_reader import read_yaml
@@ -84,7 +85,7 @@ def _read_revisions(root: Path, files: Sequence[ChangedFile]) -> tuple[Revision,
 
 def _environments(root: Path, changed_layers: Iterable[str]) -> set[str]:
     """Return the existing environments, and those that the change removes."""
-    existing = {directory.name for directory in (root / GENERATED).glob("*/")}
+    existing = {directory.name for directory in path_checks.glob(root / GENERATED, "*/")}
     return existing | {layer.split("/")[1] for layer in changed_layers}
 
 
@@ -118,7 +119,9 @@ def _read_fleet_clusters(
 
 
 def _empty_directories(root: Path, directories: Iterable[str]) -> frozenset[str]:
-    return frozenset(directory for directory in directories if not any((root / directory).rglob("*.yaml")))
+    return frozenset(
+        directory for directory in directories if not any(path_checks.rglob(root / directory, "*.yaml"))
+    )
 
 
 def _emptied_applications(
@@ -138,7 +141,7 @@ def _without_projects(files: Mapping[str, bytes]) -> dict[str, bytes]:
 
 def read_argocd_files(root: Path, is_wanted: Callable[[str], bool]) -> dict[str, bytes]:
     """Return the content of the wanted files in the working tree's `argocd/`, by path."""
-    candidates = (file for file in (root / ARGOCD).rglob("*.*") if file.is_file())
+    candidates = (file for file in path_checks.rglob(root / ARGOCD, "*.*") if path_checks.is_file(file))
     with_paths = ((file.relative_to(root).as_posix(), file) for file in candidates)
     return {path: file.read_bytes() for path, file in with_paths if is_wanted(path)}
 
@@ -152,11 +155,11 @@ def with_moved_files(
     if (before.hub_clusters, before.fleet_clusters) == (after.hub_clusters, after.fleet_clusters):
         return manifests
     changed_paths = {file.path for file in files}
-    for directory in sorted((root / GENERATED).glob("*/*/*/")):
+    for directory in sorted(path_checks.glob(root / GENERATED, "*/*/*/")):
         layer_dir = directory.relative_to(root).as_posix()
-        if not directory.is_dir() or not destinations.moves(layer_dir):
+        if not path_checks.is_dir(directory) or not destinations.moves(layer_dir):
             continue
-        for file in sorted(directory.rglob("*.yaml")):
+        for file in sorted(path_checks.rglob(directory, "*.yaml")):
             path = file.relative_to(root).as_posix()
             if path not in changed_paths:
                 content = file.read_bytes()

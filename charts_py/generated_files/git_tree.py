@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache, cached_property
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
@@ -38,7 +38,7 @@ class GitComparison:
     def __init__(self, root: Path, base: str) -> None:
         self._root = root
         self._base = base
-        existing_dirs = [directory for directory in _OUTPUT_DIRS if (root / directory).exists()]
+        existing_dirs = [directory for directory in _OUTPUT_DIRS if path_checks.exists(root / directory)]
         list_changed = ("diff", "--name-only", "--no-renames", "--relative", "-z", base, "--", ".")
         list_untracked = ("ls-files", "--others", "--exclude-standard", "-z", "--", *existing_dirs, "fleet")
         self._processes = [start_git(root, *args) for args in (list_changed, list_untracked)]
@@ -53,7 +53,7 @@ class GitComparison:
     def files(self) -> list[ChangedFile]:
         """Return the files in `generated/` and `argocd/` that differ."""
         paths = [path for path in self.paths if path.partition("/")[0] in _OUTPUT_DIRS]
-        if not paths and not any((self._root / name).is_dir() for name in ("fleet", *_OUTPUT_DIRS)):
+        if not paths and not any(path_checks.is_dir(self._root / name) for name in ("fleet", *_OUTPUT_DIRS)):
             raise UserError(
                 f"{self._root.absolute()} contains neither fleet/ nor {GENERATED}/; run novacron diff in the "
                 "directory that contains them, or pass that directory with --root. To review manifests from "
@@ -79,7 +79,7 @@ class WorkingTree:
         self._copies = cache(self._find_copies)
 
     def clusters(self) -> list[str]:
-        directories = (self._root / GENERATED).glob("*/*/")
+        directories = path_checks.glob(self._root / GENERATED, "*/*/")
         return sorted(f"{directory.parent.name}/{directory.name}" for directory in directories)
 
     def kinds(self, cluster: str) -> list[str]:
@@ -104,7 +104,7 @@ class WorkingTree:
     def _paths_below(self, top: Path) -> set[str]:
         prefix = f"{top}/"
         paths = {path for path in self._planned if path.startswith(prefix)}
-        for directory, _, names in os.walk(top):
+        for directory, _, names in path_checks.walk(top):
             paths.update(f"{directory}/{name}" for name in names)
         return paths
 
@@ -128,7 +128,7 @@ class WorkingTree:
         """Return, for each region that has a file, all regions in which the file has the same content."""
         by_content: dict[bytes, list[str]] = {}
         by_region = {}
-        for region in sorted((self._root / GENERATED / environment).glob("*/")):
+        for region in sorted(path_checks.glob(self._root / GENERATED / environment, "*/")):
             content = self._read(f"{region}/{relative_path}")
             if content is not None:
                 by_region[region.name] = by_content.setdefault(content, [])

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
+from charts_py.contract import path_checks
 from charts_py.contract.repository import ARGOCD
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.inputs.documents import is_manifest_file
@@ -33,8 +34,8 @@ def hand_written_files(root: Path, changed: Iterable[ChangedFile] = ()) -> set[s
 def _read_both_versions(root: Path, changed: Iterable[ChangedFile]) -> dict[str, bytes]:
     """Return the files of `argocd/` by path. A changed file has its old content, followed by the new one."""
     contents = {}
-    for path in (root / ARGOCD).rglob("*"):
-        if path.is_file():
+    for path in path_checks.rglob(root / ARGOCD, "*"):
+        if path_checks.is_file(path):
             contents[path.relative_to(root).as_posix()] = read_file(path) or b""
 
     for file in changed:

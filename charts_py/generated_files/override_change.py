@@ -13,6 +13,7 @@ from enum import Enum, auto
 from pathlib import Path
 from typing import Any, Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.accessors import mapping, sequence, text
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, FORGOTTEN_FILE, GENERATED, OVERRIDES, STATE
@@ -97,7 +98,7 @@ def _edit_since(top: Path, commit: str) -> _Edit:
 def _path_in_fleet(top: Path, path: str) -> str:
     """Return a path relative to the root of the fleet that contains it, or "" if none does."""
     for parent in Path(path).parents:
-        if (top / parent / "fleet").is_dir() and (top / parent / GENERATED).is_dir():
+        if path_checks.is_dir(top / parent / "fleet") and path_checks.is_dir(top / parent / GENERATED):
             return Path(path).relative_to(parent).as_posix()
     return ""
 

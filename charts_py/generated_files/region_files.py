@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from charts_py.contract import names
+from charts_py.contract import names, path_checks
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import GENERATED, layer_directory
@@ -20,7 +20,7 @@ def read_region_manifests(root: Path, region: str) -> dict[str, Manifest]:
     environment, name = region.split("/")
     federation_dir = root / layer_directory(environment, name, names.FEDERATION)
     manifests = {}
-    for file in sorted((root / GENERATED / region).rglob("*.yaml")):
+    for file in sorted(path_checks.rglob(root / GENERATED / region, "*.yaml")):
         if not file.is_relative_to(federation_dir):
             path = file.relative_to(root).as_posix()
             try:

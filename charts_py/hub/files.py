@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from charts_py.contract import labels, names
+from charts_py.contract import labels, names, path_checks
 from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
@@ -51,7 +51,7 @@ def read_hub_files(root: Path, region: str = "") -> HubFiles:
     instance = _select_instance(root, region)
     directory = root / ARGOCD if instance == HUB else root / ARGOCD / instance
     roots = {}
-    for file in sorted(directory.glob(f"{names.PRODUCT}-*.yaml")):
+    for file in sorted(path_checks.glob(directory, f"{names.PRODUCT}-*.yaml")):
         objects = _read(root, file)
         for manifest in objects:
             if layer := text(manifest, "metadata", "labels", labels.PART):
@@ -59,7 +59,7 @@ def read_hub_files(root: Path, region: str = "") -> HubFiles:
 
     applications = []
     paths = {}
-    for file in sorted(directory.rglob("*")):
+    for file in sorted(path_checks.rglob(directory, "*")):
         path = file.relative_to(root).as_posix()
         is_installed = file.is_relative_to(root / ARGOCD / INSTALL)
         if is_argocd_file(path) and instance_of(path) == instance and not is_installed:
@@ -70,7 +70,7 @@ def read_hub_files(root: Path, region: str = "") -> HubFiles:
 
     namespace = text(applications[0], "metadata", "namespace") if applications else ""
     installed = []
-    for file in sorted((root / ARGOCD / INSTALL).glob("*.yaml")):
+    for file in sorted(path_checks.glob(root / ARGOCD / INSTALL, "*.yaml")):
         installed += _read(root, file)
     settings = [each for each in installed if text(each, "metadata", "namespace") == namespace]
     if not roots or not settings:
@@ -136,7 +136,9 @@ def find_instances(root: Path) -> set[str]:
     """Return each Argo CD that has a root Application: `HUB`, or `ENVIRONMENT/REGION`."""
     instances = set()
     for pattern in (f"{ARGOCD}/{names.PRODUCT}-*.yaml", f"{ARGOCD}/*/*/{names.PRODUCT}-*.yaml"):
-        instances |= {instance_of(file.relative_to(root).as_posix()) for file in root.glob(pattern)}
+        instances |= {
+            instance_of(file.relative_to(root).as_posix()) for file in path_checks.glob(root, pattern)
+        }
     return instances
 
 

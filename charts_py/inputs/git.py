@@ -11,6 +11,7 @@ from io import BytesIO
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
 from charts_py.inputs.text import MAX_FILE_BYTES, oversized_content, read_limited
 
@@ -23,7 +24,7 @@ def find_git_root(directory: Path) -> Path | None:
     """Return the root of the Git repository that contains `directory`, or None. This does not run Git."""
     resolved = directory.resolve()
     # In a worktree or a submodule `.git` is a file.
-    return next((each for each in (resolved, *resolved.parents) if (each / ".git").exists()), None)
+    return next((each for each in (resolved, *resolved.parents) if path_checks.exists(each / ".git")), None)
 
 
 def path_in_git_repository(root: Path) -> str:

@@ -10,6 +10,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.accessors import mappings, text, walk
 from charts_py.inputs.text import read_limited
 from charts_py.inputs.yaml_loader import load_documents
@@ -116,7 +117,7 @@ def find_references(
 def read_regular_file(path: str) -> bytes | None:
     """A `Reader` for the file system, which follows symbolic links."""
     try:
-        return read_limited(Path(path)) if Path(path).is_file() else None
+        return read_limited(Path(path)) if path_checks.is_file(Path(path)) else None
     except OSError:
         return None
 

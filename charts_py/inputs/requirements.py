@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
 
 REQUIREMENTS: Final = "requirements.txt"
@@ -23,7 +24,7 @@ _NAME: Final = re.compile(r"\w[\w.-]*")
 def read_lines(path: Path) -> list[str]:
     """Return the logical lines without comments, as pip reads them. A missing file has none."""
     try:
-        content = path.read_bytes() if path.is_file() else b""
+        content = path.read_bytes() if path_checks.is_file(path) else b""
     except OSError as error:
         raise UserError(f"{path}: cannot be read: {error.strerror}") from error
 

@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.distributions import REINSTALL
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import GENERATED
@@ -81,6 +82,6 @@ def record(root: Path) -> None:
 def _read(root: Path) -> bytes | None:
     file = root / VERSION_FILE
     try:
-        return file.read_bytes() if file.is_file() else None
+        return file.read_bytes() if path_checks.is_file(file) else None
     except OSError as error:
         raise UserError(f"{file}: cannot be read: {error.strerror}") from error

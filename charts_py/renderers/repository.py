@@ -14,6 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, Self
 
+from charts_py.contract import path_checks
 from charts_py.contract.accessors import text
 from charts_py.contract.program.user_error import UserError
 from charts_py.inputs.git import run_git
@@ -377,10 +378,10 @@ def _file_errors() -> Iterator[None]:
 
 def _refuse_committed_cache(root: Path, cache: Path) -> None:
     """Refuse a cache inside the checkout if a commit supplies its files or redirects it."""
-    if not (root / ".git").exists():
+    if not path_checks.exists(root / ".git"):
         return
     for path in (cache, *filter(Path.is_symlink, cache.parents)):
-        if not path.parent.is_dir() or not path.parent.resolve().is_relative_to(root.resolve()):
+        if not path_checks.is_dir(path.parent) or not path.parent.resolve().is_relative_to(root.resolve()):
             continue
         if run_git(path.parent, "--literal-pathspecs", "ls-files", "--", path.name).stdout:
             raise UserError(

@@ -16,6 +16,7 @@ from functools import cache, cached_property
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.grouping import group_by
 from charts_py.inputs.git import git_output, git_paths, read_at_commit, read_file
 from charts_py.inputs.text import MAX_FILE_BYTES
@@ -202,14 +203,18 @@ def commit_tree(root: Path, commit: str) -> Tree:
 
 def working_tree(root: Path, ignored_paths: Iterable[str] = ()) -> Tree:
     """Return the files that a commit of the working tree would contain. Outside Git, return all files."""
-    if (root / ".git").exists():
+    if path_checks.exists(root / ".git"):
         listed = git_paths(root, "ls-files", "--cached", "--others", "--exclude-standard")
     else:
-        files = [path for path in root.rglob("*") if path.is_symlink() or not path.is_dir()]
+        files = [
+            path
+            for path in path_checks.rglob(root, "*")
+            if path_checks.is_symlink(path) or not path_checks.is_dir(path)
+        ]
         listed = [path.relative_to(root).as_posix() for path in files]
     modes = {}
     for path in (*listed, *ignored_paths):
-        with suppress(OSError):  # The file was deleted.
+        with suppress(FileNotFoundError, NotADirectoryError):  # The file was deleted.
             modes[path.rstrip("/")] = os.lstat(f"{root}/{path}").st_mode
     links = [path for path, mode in modes.items() if stat.S_ISLNK(mode)]
     # A listed directory is a submodule, or else a former file.

@@ -14,6 +14,7 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.accessors import mapping, texts
 from charts_py.contract.repository import APP, STATE
 from charts_py.inputs.kustomizations import FILE_NAMES
@@ -72,22 +73,29 @@ def is_up_to_date(root: Path) -> bool:
     Return False if that is unknown.
     """
     file = root / _DIGEST_FILE
-    return file.is_file() and not _has_external_inputs(root) and file.read_bytes() == _fleet_digest(root)
+    return (
+        path_checks.is_file(file)
+        and not _has_external_inputs(root)
+        and file.read_bytes() == _fleet_digest(root)
+    )
 
 
 def _has_external_inputs(root: Path) -> bool:
     """Return whether the fleet can depend on files that the digest does not cover."""
-    if (root / APP).is_file():
+    if path_checks.is_file(root / APP):
         return True  # An app can import or read anything.
     entries = (root / "fleet").rglob("*")
-    return any(each.name in FILE_NAMES or (each.is_symlink() and each.is_dir()) for each in entries)
+    return any(
+        each.name in FILE_NAMES or (path_checks.is_symlink(each) and path_checks.is_dir(each))
+        for each in entries
+    )
 
 
 def _fleet_digest(root: Path) -> bytes:
     fleet = root / "fleet"
     digest = hashlib.sha256()
     for file in sorted(fleet.rglob("*")):
-        if file.is_file():
+        if path_checks.is_file(file):
             content = hashlib.sha256(file.read_bytes()).hexdigest()
             digest.update(f"{file.relative_to(fleet).as_posix()} {content}\n".encode())
     return digest.hexdigest().encode()

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from charts_py.contract import names
+from charts_py.contract import names, path_checks
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, GENERATED
 from charts_py.fleet.read import read_regions
@@ -42,9 +42,9 @@ def write_output(root: Path, output: Path, selected_region: str | None) -> None:
     }
     if not selected_region:
         files |= {f"{ARGOCD}/{path}": text for path, text in _read_manifests(root, ARGOCD).items()}
-    if output.name == "templates" and (output.parent / "Chart.yaml").is_file():
+    if output.name == "templates" and path_checks.is_file(output.parent / "Chart.yaml"):
         output, files = output.parent, _chart(regions, versions)
-    elif output.is_dir() and not any(output.iterdir()):
+    elif path_checks.is_dir(output) and not any(output.iterdir()):
         files = {"fleet.k8s.yaml": _join_for_stdout(files, selected_region, len(regions))}
     for path, content in files.items():
         (output / path).parent.mkdir(parents=True, exist_ok=True)

@@ -6,6 +6,7 @@ import os
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.accessors import value_at
 from charts_py.inputs.yaml_errors import YamlError
 from charts_py.inputs.yaml_loader import load_value
@@ -17,7 +18,7 @@ OUTPUT_VARIABLE: Final = "CDK8S_OUTDIR"
 def skipped_validation_warnings(root: Path) -> list[str]:
     """Return a warning if the file has validation plugins, unless the CLI runs them after this run."""
     file = root / "cdk8s.yaml"
-    if os.environ.get(OUTPUT_VARIABLE) or not file.is_file():
+    if os.environ.get(OUTPUT_VARIABLE) or not path_checks.is_file(file):
         return []
 
     try:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
+from charts_py.contract import path_checks
 from charts_py.contract.repository import EDITOR_SCHEMA
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.app_values import FleetValues
@@ -14,7 +15,7 @@ from charts_py.synth.cache import write_cache_file
 
 def create_editor_schema(root: Path) -> None:
     """Write the schema if it is missing, so that it can help to fix an invalid fleet file."""
-    if not (root / EDITOR_SCHEMA).exists():
+    if not path_checks.exists(root / EDITOR_SCHEMA):
         update_editor_schema(root, ())
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -10,6 +9,7 @@ from functools import lru_cache, partial
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract import path_checks
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, FORGOTTEN_FILE, GENERATED
@@ -94,7 +94,7 @@ def _parse_count(content: bytes | None) -> int | None:
 def _list_files(root: Path, directory: str) -> list[str]:
     """Return every entry below a directory whose name has an extension, relative to `root`."""
     paths = []
-    for parent, directories, files in os.walk(root / directory):
+    for parent, directories, files in path_checks.walk(root / directory):
         prefix = Path(parent).relative_to(root).as_posix()
         paths += [f"{prefix}/{name}" for name in (*directories, *files) if "." in name]
     return paths

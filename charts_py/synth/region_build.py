@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from charts_py.causes.attribution import with_app_cause, with_app_causes
 from charts_py.charts.startup import is_cdk8s_loaded
-from charts_py.contract import names
+from charts_py.contract import names, path_checks
 from charts_py.contract.program.workers import parallel_map
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP, GENERATED
@@ -52,7 +52,7 @@ def build_regions(
 
     `get_builder` loads cdk8s in the process that calls it. Raises AppError if the user's app fails.
     """
-    if (root / APP).is_file():
+    if path_checks.is_file(root / APP):
         return _build_with_app(regions, get_builder(), schemas, root, progress, memo)
     results = {}
     with contextlib.closing(_build_without_app(regions, get_builder, schemas, memo)) as completed:
@@ -95,7 +95,7 @@ def _build_with_app(
 
     builds: dict[str, BuildResult] = {}
     with SecondBuild(root, regions) as second_build:
-        if not all((root / GENERATED / region.path).is_dir() for region in regions):
+        if not all(path_checks.is_dir(root / GENERATED / region.path) for region in regions):
             second_build.start()  # The output of a new region is always new.
 
         with user_app(root) as app:

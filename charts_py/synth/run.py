@@ -6,6 +6,7 @@ import contextlib
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import STATE
 from charts_py.output.run_lock import run_lock
@@ -54,14 +55,14 @@ def run(
 
 
 def require_fleet(root: Path) -> None:
-    if not (root / "fleet").is_dir():
+    if not path_checks.is_dir(root / "fleet"):
         raise UserError(_no_fleet_message(root.absolute()))
 
 
 def _no_fleet_message(root: Path) -> str:
     problem = f"{root} has no fleet/ directory."
     for parent in root.parents:
-        if (parent / "cdk8s.yaml").is_file() and (parent / "fleet").is_dir():
+        if path_checks.is_file(parent / "cdk8s.yaml") and path_checks.is_dir(parent / "fleet"):
             return f"{problem} Run this command in {parent}, or pass that path with --root."
     return (
         f"{problem} Run this command in a fleet repository, pass its path with --root, or create one with: "

@@ -10,6 +10,7 @@ from typing import Final
 
 from charts_py.causes.findings import with_causes
 from charts_py.causes.fleet_overrides import FleetOverrides
+from charts_py.contract import path_checks
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP, ARGOCD, GENERATED, HELM_RECORD_SUFFIX
 from charts_py.contract.settings.environment import Environment
@@ -259,8 +260,8 @@ def _apply(root: Path, plans: Mapping[str, WritePlan]) -> None:
 
 def _existing_units(root: Path) -> set[str]:
     directory = root / GENERATED
-    entries = directory.iterdir() if directory.is_dir() else ()
-    environments = sorted(entry.name for entry in entries if not entry.is_file())
+    entries = directory.iterdir() if path_checks.is_dir(directory) else ()
+    environments = sorted(entry.name for entry in entries if not path_checks.is_file(entry))
     return {unit for name in environments for unit in find_output_dirs(root, f"{GENERATED}/{name}")}
 
 
@@ -277,7 +278,7 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         *empty_key_warnings(sources),
         *ignored_setting_warnings(sources),
         *fleet_warnings.certificate_right_warnings(sources),
-        *(() if (request.root / APP).exists() else unread_values_warnings(sources)),
+        *(() if path_checks.exists(request.root / APP) else unread_values_warnings(sources)),
         *fleet_warnings.private_balancer_warnings(sources),
         *fleet_warnings.kubernetes_warnings(sources, unsupported_charts),
         *fleet_warnings.unpinned_warnings(sources, lambda region: find_images(files(region).values())),

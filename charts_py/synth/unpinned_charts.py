@@ -6,6 +6,7 @@ import os
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+from charts_py.contract import path_checks
 from charts_py.contract.accessors import text
 from charts_py.contract.repository import APP
 from charts_py.contract.version_order import EXACT_VERSION
@@ -34,7 +35,7 @@ def _in_kustomizations(root: Path) -> Iterator[tuple[str, str]]:
             subdirectories.clear()
             for copy, chart in find_references(real_path, read_regular_file, os.path.realpath).charts:
                 # Kustomize downloads nothing if the repository has a copy of the chart.
-                is_remote = chart.get("repo") and not Path(copy).is_dir()
+                is_remote = chart.get("repo") and not path_checks.is_dir(Path(copy))
                 if is_remote and not EXACT_VERSION.fullmatch(text(chart, "version").removeprefix("=")):
                     yield os.path.relpath(directory, root), text(chart, "name")
         visited.add(real_path)

@@ -19,6 +19,7 @@ from charts_py.causes.recording import Call, reading_from, recording
 from charts_py.charts.empty import reporting_empty
 from charts_py.charts.manifests import RenderError, Structure, Synthesized, structure_of, synthesize
 from charts_py.charts.region import RegionApp
+from charts_py.contract import path_checks
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP
 from charts_py.fleet.app_values import ValuesError
@@ -126,7 +127,7 @@ class UserApp:
             loaded = vars(sys.modules[name])
             locations = [loaded.get("__file__") or "", *loaded.get("__path__", ())]
             for path in (Path(APP).with_name(f"{name}.py"), Path(APP).with_name(name)):
-                if (self._root / path).exists() and not any(map(self._relative, locations)):
+                if path_checks.exists(self._root / path) and not any(map(self._relative, locations)):
                     return path.as_posix()
         return None
 
@@ -163,7 +164,8 @@ class UserApp:
         if relative is None:
             return None
         packages = Path(relative).parents[:-1]
-        return None if any((self._root / package / "_jsii").is_dir() for package in packages) else relative
+        is_jsii_library = any(path_checks.is_dir(self._root / package / "_jsii") for package in packages)
+        return None if is_jsii_library else relative
 
     def _relative_path(self, file: str) -> str | None:
         """Return the repository-relative path of one of the user's files, or None for any other file."""

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
+from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
 from charts_py.fleet.manifest_file import SUFFIXES
 from charts_py.inputs.git import find_git_root, git_paths, run_git
@@ -51,7 +52,7 @@ class Snapshot:
         directory = directory.resolve()
         if root := find_git_root(directory):
             return cls(root=root, directory=directory.relative_to(root).as_posix())
-        existing = next(path for path in (directory, *directory.parents) if path.is_dir())
+        existing = next(path for path in (directory, *directory.parents) if path_checks.is_dir(path))
         root = Path.cwd() if directory.is_relative_to(Path.cwd()) else existing
         return cls(root=root, directory=directory.relative_to(root).as_posix(), has_git=False)
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from charts_py.contract import labels
+from charts_py.contract import labels, path_checks
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.repository import ARGOCD
@@ -70,7 +70,9 @@ def _changes_chart_of_region(change: ChartChange) -> bool:
 
 def _charts_before(files: Sequence[ChangedFile], root: Path) -> dict[str, list[ChartRelease]]:
     """Return the charts that each environment had before the change."""
-    contents = {path.relative_to(root).as_posix(): read_file(path) for path in (root / ARGOCD).rglob("*.*")}
+    contents = {
+        path.relative_to(root).as_posix(): read_file(path) for path in path_checks.rglob(root / ARGOCD, "*.*")
+    }
     for file in files:
         contents[file.path] = file.old
 

@@ -14,6 +14,7 @@ from typing import Final
 
 import zstandard
 
+from charts_py.contract import path_checks
 from charts_py.contract.accessors import text, walk_mappings
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
@@ -48,7 +49,7 @@ class Catalog:
         if gvk in self._supplied:
             return self._with_object_meta(gvk, self._supplied[gvk])
         for directory in self._directories:
-            if (file := directory / gvk.schema_path).is_file():
+            if path_checks.is_file(file := directory / gvk.schema_path):
                 return self._with_object_meta(gvk, _read_schema(file))
         return self._core.schema(gvk) if gvk in self._core else None
 
@@ -132,8 +133,10 @@ class CoreSchemas:
         """Load the schemas that apply to a Kubernetes version. Raise SchemaError if it is too old."""
         directory = bundled.SCHEMAS / "kubernetes"
         file = directory / f"{known_kubernetes(minor_version(kubernetes))}{SUFFIX}"
-        if not file.is_file():
-            versions = [entry.name.removesuffix(SUFFIX) for entry in directory.glob(f"*{SUFFIX}")]
+        if not path_checks.is_file(file):
+            versions = [
+                entry.name.removesuffix(SUFFIX) for entry in path_checks.glob(directory, f"*{SUFFIX}")
+            ]
             available = sorted(versions, key=version_numbers)
             raise SchemaError(f"no schemas for Kubernetes {kubernetes}; NovaCron has {', '.join(available)}")
         return cls(**json.loads(zstandard.decompress(file.read_bytes())))
