@@ -21,7 +21,7 @@ jobs:
       matrix:
         include:
           - {job: run, command: bash .ci/run}
-          - {job: pythons, command: make test-pythons PYTHONS=others}
+          - {job: pythons, command: make test-pythons}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     env:

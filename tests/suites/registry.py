@@ -547,8 +547,8 @@ ON_EVERY_CHANGE = [
     ),
     Suite(
         name="pythons",
-        command="make test-pythons PYTHONS=others",
-        seconds=300,
+        command="make test-pythons",
+        seconds=500,
         covers=[],
         tests=["."],
         tools=["kubectl"],
