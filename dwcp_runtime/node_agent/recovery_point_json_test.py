@@ -72,9 +72,10 @@ def test_first_summary_after_a_restart_opens_only_the_latest_points_and_counts_t
     restart()
     opened = set()
     real_open, real_read = os.open, history.read_point
-    monkeypatch.setattr(os, "open", lambda path, *a: opened.add(path.split("/")[-2]) or real_open(path, *a))
-    monkeypatch.setattr(history, "read_point", lambda path: opened.add(path.name) or real_read(path))
-    vm = summary(store)
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "open", lambda path, *a: opened.add(path.split("/")[-2]) or real_open(path, *a))
+        patch.setattr(history, "read_point", lambda path: opened.add(path.name) or real_read(path))
+        vm = summary(store)
     assert opened == {each.name for each in points[OLDER:]}
     assert (vm.newest.path, vm.count_usable(diverged=False), vm.unchecked_count) == (points[-1], COUNT, OLDER)
     assert vm.verified_at(datetime.now(UTC)) is None
