@@ -42,7 +42,7 @@ class StallReporter:
     async def _run(self, *, is_transfer: bool) -> None:
         is_supported = Capability.STALLS in self._connection.agreement.capabilities
         silent_at_progress = 0.0
-        # Whoever serves the connection notices by itself that the peer is gone.
+        # The task that serves the connection detects a disconnected peer.
         with suppress(DwcpError):
             while True:
                 # Most requests end before the first tick, and need no probe.
