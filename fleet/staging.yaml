@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../schemas/fleet.schema.json
 environment: staging
-version: 3.6.0
+version: 3.7.0
 images:
   registry: ghcr.io/novacron
 

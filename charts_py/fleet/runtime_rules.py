@@ -11,8 +11,6 @@ from charts_py.contract.region import FleetSettings, Region, image_version
 from charts_py.contract.schema.setting import setting_keys, to_plain_data
 from charts_py.contract.settings.add_ons import DEPENDENCIES
 from charts_py.contract.settings.additions import PodAdditions, Pods
-from charts_py.contract.version import VERSION
-from charts_py.contract.version_order import version_numbers
 from charts_py.fleet.merge import listed_add_ons
 from charts_py.fleet.settings_rules import BrokenRule
 from charts_py.inputs.positions import KeyPath
@@ -113,8 +111,7 @@ def add_on_findings(
         yield BrokenRule((*location, "addOns", add_on), message)
 
 
-_MESH_RIGHTS_SINCE: Final = min((3, 7, 0), version_numbers(VERSION))
-"""The images that this code builds have the feature, even if their version precedes its release."""
+_MESH_RIGHTS_SINCE: Final = (3, 7, 0)
 
 
 def version_findings(region: Region) -> Iterator[BrokenRule]:

@@ -68,7 +68,7 @@ def test_region_built_in_python_follows_the_same_rule():
         validate_region(Region(**identity, postgresql=Postgresql()))
 
 
-@pytest.mark.parametrize("old", ["version: 3.5.0", "images: {consensus: {tag: 3.5.0}}"])
+@pytest.mark.parametrize("old", ["version: 3.6.0", "images: {consensus: {tag: 3.5.0}}"])
 def test_rights_in_a_mesh_are_rejected_for_members_that_cannot_enforce_them(old):
     text = (
         f"environment: lab\nversion: {VERSION}\n"
@@ -76,6 +76,6 @@ def test_rights_in_a_mesh_are_rejected_for_members_that_cannot_enforce_them(old)
         f"regions: [{{name: a}}, {{name: b, {old}}}]"
     )
     (headline,) = headlines(text)
-    assert "defaults.consensus.rightsInMesh: the etcd members in b run novacron/consensus:3.5.0" in headline
+    assert "defaults.consensus.rightsInMesh: the etcd members in b run novacron/consensus:3.6.0" in headline
     assert isinstance(check(text.replace(old, f"{old}, consensus: {{rightsInMesh: false}}")), FleetSource)
     assert isinstance(check(text.replace("enabled: true", "enabled: false")), FleetSource)

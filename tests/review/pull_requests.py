@@ -35,7 +35,7 @@ def commit(repository: Repository) -> None:
 
 
 def _version_bump(repository: Repository) -> None:
-    repository.change(FLEET, f"version: {VERSION}", "version: 3.7.0")
+    repository.change(FLEET, f"version: {VERSION}", "version: 3.8.0")
 
 
 def _new_region(repository: Repository) -> None:

@@ -104,7 +104,7 @@ PREREQUISITES = {
 
 OTHER_CHOICES = """\
 environment: lab
-version: 3.6.0
+version: 3.7.0
 argocd: {mode: per-cluster, repoURL: "https://git.example.com/fleet.git"}
 regions:
   - name: local

@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: novacron
     app.kubernetes.io/managed-by: novacron-generator
-    app.kubernetes.io/version: 3.6.0
+    app.kubernetes.io/version: 3.7.0
   annotations:
     argocd.argoproj.io/sync-wave: "0"
 spec:
@@ -111,7 +111,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 101564880d5b121cebca35d24d0d7538
+      novacron.io/consensus-checksum: 44f15b30086c55cc07db5a66bab783c8
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0
@@ -149,5 +149,5 @@ spec:
       limits: {}
   region: eu-west-1
   cluster: production
-  version: 3.6.0
+  version: 3.7.0
   management: GitOps
