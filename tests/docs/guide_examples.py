@@ -25,7 +25,6 @@ RUN_BY: Final = {
     "novacroncluster/production": "tests/e2e/guide_scenario.py",
     "velero backup create try": "tests/recovery/backup_checks.py",
     "velero install": "tests/platform/disaster/velero.py",
-    "--context hub": "tests/recovery/lab.py",
     "--after cluster": "tests/recovery/scenario.py",
     "argocd cluster rm": "tests/recovery/scenario.py",
     "--after data": "tests/recovery/scenario.py",

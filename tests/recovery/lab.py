@@ -20,7 +20,6 @@ from urllib.error import HTTPError
 import yaml
 
 from charts_py.contract import names
-from tests.docs.guide_examples import example
 from tests.e2e.history.pull_requests import export_release
 from tests.harness import argo
 from tests.harness.apply import apply_crds
@@ -34,6 +33,7 @@ from tests.harness.processes import Supervisor
 from tests.harness.report import CheckError
 from tests.harness.toolchain import BINARIES, CHECKOUT
 from tests.harness.wait import wait_until
+from tests.platform import guides
 from tests.recovery import node_agent, storage, velero
 from tests.recovery.cache import Cache
 from tests.recovery.containers import MEMBERS, Containers
@@ -49,6 +49,11 @@ TIMEOUT_SECONDS = 400
 PULL_SECRET = "registry"
 
 _RELEASES = {"3.3.0": "d1bf0da9", "3.4.0": "4319e97c", "3.5.0": "847cab96"}
+_INSTALL_EARLIER_RELEASE = """\
+kubectl --context $HUB apply --server-side --field-manager=novacron -f argocd/install
+kubectl --context $HUB apply -f argocd
+"""
+"""3.3.0 and 3.4.0 have no `novacron connect`."""
 _ADD_ONS = ("certManager", "externalDns", "metricsServer", "snapshotController", "velero")
 """The suite provides or omits these add-ons, so that Argo CD downloads no chart."""
 _ISSUER = {
@@ -327,10 +332,14 @@ class Lab:
                 yield site
 
     def register(self) -> None:
-        """Add the cluster to Argo CD, and apply the root Applications."""
+        """Add the cluster to Argo CD and install the fleet, with the steps of the guide to a lost hub."""
         name = self.region["name"]
-        self.shell(f"argocd cluster add {name} --name {name} --yes")
-        self.shell(example("--context hub"), KUBECONFIG=str(self._hub_kubeconfig))
+        for substring in ("serviceaccount/argocd-manager", "argocd cluster add"):
+            self.shell(guides.command("rebuild-hub", substring), CLUSTER=name, NAME=name)
+
+        connect = guides.command("rebuild-hub", "novacron connect")
+        script = connect if self._generator == CHECKOUT else _INSTALL_EARLIER_RELEASE
+        self.shell(script, HUB="hub", KUBECONFIG=str(self._hub_kubeconfig))
 
     def wait_until_rolled_out(self) -> None:
         """Wait until the region's Applications target the last commit, as the guide tells the user to."""

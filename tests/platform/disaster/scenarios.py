@@ -111,7 +111,7 @@ def run_until_failure(report: Report, steps: Steps) -> bool:
 def _deploy(lab: Lab) -> None:
     revision = lab.fleet.synth_and_push("Describe the production fleet")
     lab.shell(f"argocd cluster add {REGION} --name {REGION} --yes")
-    lab.shell(example("--context hub"))
+    lab.shell("novacron connect --context hub")
     deployment.create_secrets(lab.kubectl, names.POSTGRESQL_ARCHIVE)
     lab.wait_until_synced(revision)
     wait_for_pods(lab.kubectl)
