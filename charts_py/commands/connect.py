@@ -17,7 +17,7 @@ from typing import Final
 from charts_py import contexts
 from charts_py.commands import exit_codes, hub_options
 from charts_py.contract import names
-from charts_py.contract.accessors import text
+from charts_py.contract.accessors import mapping, text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.hub import checks
@@ -25,6 +25,7 @@ from charts_py.hub.client import HubClient, open_hub
 from charts_py.hub.commits import Checkout
 from charts_py.hub.diagnosis.inspector import Inspector
 from charts_py.hub.files import HubFiles, read_hub_files
+from charts_py.hub.hidden_checks import own_redis_check
 from charts_py.hub.identity import find_conflicts
 from charts_py.hub.progress import Goal, Rollout, find_rollouts
 from charts_py.hub.report import waiting_lines
@@ -207,9 +208,10 @@ def _installation_steps(files: HubFiles, hub: HubClient) -> list[_Step]:
         if settings is None or checks.operator_resource(settings) or checks.helm_release(settings):
             _require([result], hub.context)
         advice = f"{checks.CUSTOM_CHECK_ADVICE}. If Helm manages argocd-cm, {checks.HELM_ADVICE}"
-        steps.append(
-            _Step(name="health checks", objects=[files.settings], options=_SERVER_SIDE, advice=advice)
-        )
+        if location := own_redis_check(mapping(settings, "data")):
+            print_diagnostic(f"omitting the health check for Redis, because argocd-cm has yours: {location}")
+        objects = [checks.settings_to_apply(files, settings)]
+        steps.append(_Step(name="health checks", objects=objects, options=_SERVER_SIDE, advice=advice))
     return steps
 
 

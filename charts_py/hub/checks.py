@@ -15,7 +15,7 @@ from charts_py.contract.repository import ARGOCD
 from charts_py.contract.third_party import MIN_ARGOCD_VERSION
 from charts_py.hub.controller import Lookup, config_map_path, find_container, find_variable, find_version
 from charts_py.hub.files import HubFiles
-from charts_py.hub.hidden_checks import find_hidden_check
+from charts_py.hub.hidden_checks import find_hidden_check, own_redis_check
 from charts_py.resources.argocd import health, install
 from charts_py.resources.prerequisites.add_ons import YOU
 from charts_py.resources.prerequisites.prerequisites import AccessDenied, LookupResult, Prerequisite
@@ -108,6 +108,14 @@ def live_settings(files: HubFiles, get: Lookup) -> LookupResult:
     return get(config_map_path(files.namespace, files.settings["metadata"]["name"]))
 
 
+def settings_to_apply(files: HubFiles, live: LookupResult) -> Manifest:
+    """Return the generated `argocd-cm`, without the check for Redis if the user has one."""
+    data = dict(mapping(files.settings, "data"))
+    if own_redis_check(mapping(live, "data")):
+        data.pop(health.REDIS_KEY, None)
+    return {**files.settings, "data": data}
+
+
 def operator_resource(settings: LookupResult) -> str:
     """Return the name of the ArgoCD resource that owns `argocd-cm`, or "". Its operator reverts changes."""
     owners = mappings(settings, "metadata", "ownerReferences")
@@ -134,7 +142,7 @@ def check_settings(files: HubFiles, get: Lookup) -> Prerequisite:
         problem = f"namespace {files.namespace} has no argocd-cm"
         return _result(name, problem, "set argocd.namespace to the namespace of Argo CD")
 
-    expected = {key: value.strip() for key, value in mapping(files.settings, "data").items()}
+    expected = {key: value.strip() for key, value in settings_to_apply(files, live)["data"].items()}
     actual = {key: value.strip() for key, value in mapping(live, "data").items()}
     advice = f"run `{files.command('connect')}`"
     if owner := operator_resource(live):

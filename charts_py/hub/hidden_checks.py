@@ -17,6 +17,8 @@ from charts_py.resources.argocd import health
 
 _COMBINED_KEY: Final = "resource.customizations"
 _ALL_KINDS_KEY: Final = "resource.customizations.health.all"
+_REDIS_MARKER: Final = 'message = status.reason or "Waiting for the Redis operator"'
+"""A line of NovaCron's check for Redis in every release."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,20 +33,27 @@ def find_hidden_check(generated: Mapping[str, str], live: Mapping[str, str]) -> 
     lacks_custom_check = health.script("other_application").strip() in generated.get(
         health.APPLICATION_KEY, ""
     )
-    if lacks_custom_check and (location := _application_check(live, patterns)):
+    if lacks_custom_check and (location := _fallback_check(health.APPLICATION_KEY, live, patterns)):
         advice = "copy that Lua script to argocd.customHealthCheck, and run `novacron synth`"
         return HiddenCheck(location=location, advice=advice)
 
     redis = _group_and_kind(health.REDIS_KEY)
-    if health.REDIS_KEY in generated and redis in patterns:
-        advice = "remove that script if NovaCron's check may assess your other RedisClusters"
+    if _REDIS_MARKER in live.get(health.REDIS_KEY, "") and redis in patterns:
+        advice = f"move that script to the key {health.REDIS_KEY}, in place of NovaCron's, or remove it"
         return HiddenCheck(location=f"{_COMBINED_KEY} ({redis})", advice=advice)
     return None
 
 
-def _application_check(live: Mapping[str, str], patterns: list[str]) -> str | None:
-    """Return the location of the user's check for Applications."""
-    kind = _group_and_kind(health.APPLICATION_KEY)
+def own_redis_check(live: Mapping[str, str]) -> str | None:
+    """Return the location of the user's check that Argo CD runs for RedisClusters, if any."""
+    if script := live.get(health.REDIS_KEY):
+        return None if _REDIS_MARKER in script else health.REDIS_KEY
+    return _fallback_check(health.REDIS_KEY, live, _combined_patterns(live))
+
+
+def _fallback_check(key: str, live: Mapping[str, str], patterns: list[str]) -> str | None:
+    """Return the location of the user's check that Argo CD runs for a kind unless `key` is set."""
+    kind = _group_and_kind(key)
     for pattern in [kind] if kind in patterns else patterns:
         if fnmatchcase(kind, pattern):
             return f"{_COMBINED_KEY} ({pattern})"

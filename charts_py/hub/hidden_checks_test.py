@@ -1,7 +1,7 @@
 import pytest
 
-from charts_py.hub.hidden_checks import find_hidden_check
-from charts_py.resources.argocd.health import APPLICATION_KEY, REDIS_KEY, application_script
+from charts_py.hub.hidden_checks import find_hidden_check, own_redis_check
+from charts_py.resources.argocd.health import APPLICATION_KEY, REDIS_KEY, application_script, script
 
 GENERATED = {APPLICATION_KEY: application_script()}
 
@@ -39,7 +39,23 @@ def test_other_customizations_are_not_hidden(live):
     assert find_hidden_check(GENERATED, live) is None
 
 
-def test_own_redis_check_is_hidden_only_by_a_fleet_with_redis():
-    live = combined("redis.redis.opstreelabs.in/RedisCluster")
-    assert "RedisCluster" in find_hidden_check({REDIS_KEY: "return ours"}, live).location
-    assert find_hidden_check(GENERATED, live) is None
+def test_own_redis_check_is_reported_as_hidden_once_the_generated_check_is_installed():
+    own, redis = combined("redis.redis.opstreelabs.in/RedisCluster"), {REDIS_KEY: script("redis")}
+    assert "RedisCluster" in find_hidden_check(redis, own | redis).location
+    assert find_hidden_check(redis, own) is None
+
+
+@pytest.mark.parametrize(
+    ("live", "is_own"),
+    [
+        ({REDIS_KEY: "return own"}, True),
+        (combined("redis.redis.opstreelabs.in/RedisCluster"), True),
+        (combined("*.opstreelabs.in/*"), True),
+        ({"resource.customizations.health.all": "return own"}, True),
+        (combined("argoproj.io/*"), False),
+        ({REDIS_KEY: script("redis")} | combined("*"), False),
+        ({REDIS_KEY: script("redis").rpartition("end\n")[2]}, False),
+    ],
+)
+def test_own_redis_check_is_distinguished_from_the_check_of_any_release(live, is_own):
+    assert bool(own_redis_check(live)) == is_own

@@ -14,7 +14,7 @@ import yaml
 
 from charts_py.contract import labels
 from charts_py.fleet.read import read_regions
-from charts_py.resources.argocd.health import APPLICATION_KEY
+from charts_py.resources.argocd.health import APPLICATION_KEY, REDIS_KEY
 from charts_py.resources.argocd.install import health_config_map
 from tests.fakes.region_objects import REFUSED_PULL, Team
 from tests.harness.apply import apply_crds
@@ -221,6 +221,13 @@ def test_doctor_and_status_report_a_changed_installation_and_connect_repairs_it(
 def test_connect_keeps_the_users_health_check(hub, fleet):
     hub.request(SETTINGS, {"data": {APPLICATION_KEY: "return {}"}})
     assert "argocd.customHealthCheck" in refusal(hub, fleet)
+
+
+def test_connect_leaves_the_users_redis_check_in_place(hub, fleet):
+    hub.request(SETTINGS, {"data": {REDIS_KEY: "return {}"}})
+    assert "omitting the health check for Redis" in novacron(fleet, "connect", "--timeout=0").stderr
+    assert hub.request(SETTINGS)["data"][REDIS_KEY] == "return {}"
+    assert problems(fleet) == []
 
 
 def test_connect_leaves_argocd_cm_to_the_operator(hub, fleet):

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 import yaml
 
-from charts_py.contract import labels
+from charts_py.contract import labels, names
 from charts_py.resources.argocd import health as checks
 from charts_py.resources.argocd import install
 from tests.repository import ROOT
@@ -234,7 +234,11 @@ def test_chart_holds_up_a_wave_only_while_another_chart_waits_for_it(
 )
 def test_redis_is_healthy_only_when_its_operator_reports_ready(resource, expected):
     settings = yaml.safe_load((ROOT / "argocd" / install.SETTINGS_FILE).read_text())
-    assert health(settings["data"][checks.REDIS_KEY], metadata={}, **resource)["status"] == expected
+    script = settings["data"][checks.REDIS_KEY]
+    ours = {"namespace": names.NAMESPACE, "name": names.REDIS}
+    assert health(script, metadata=ours, **resource)["status"] == expected
+    for other in (ours | {"namespace": "shop"}, ours | {"name": "sessions"}):
+        assert health(script, metadata=other, **resource) == {"status": "Healthy", "message": "Not assessed"}
 
 
 def test_failed_sync_with_hooks_holds_later_regions_after_an_unrelated_commit():

@@ -155,7 +155,7 @@ def _earlier_rollout_projects(argocd: ArgoCd, layers: Sequence[RegionLayer], dep
 def _install_files(environments: Sequence[Environment], layers: Sequence[RegionLayer]) -> Files:
     """Return the files that configure Argo CD itself: its health checks and its admission policies."""
     synced = [environment.argocd for environment in environments if environment.argocd.mode != "none"]
-    health_checks = _health_checks(environments, layers)
+    health_checks = _health_checks(environments)
     has_app = any(layer.name not in names.PARTS for layer in layers)
     parts = names.ALL_PARTS if has_app else names.PARTS
 
@@ -174,8 +174,11 @@ def _install_files(environments: Sequence[Environment], layers: Sequence[RegionL
     return {**result, **stuck_rollouts.files(environments)}
 
 
-def _health_checks(environments: Sequence[Environment], layers: Sequence[RegionLayer]) -> dict[str, str]:
-    """Return the health scripts that the fleet needs, by their key in `argocd-cm`."""
+def _health_checks(environments: Sequence[Environment]) -> dict[str, str]:
+    """Return the health scripts, by their key in `argocd-cm`.
+
+    No Application syncs them, so the checks of a region's objects are there before a region needs them.
+    """
     health_checks = {}
     if any(map(_needs_application_health, environments)):
         custom_check = environments[0].argocd.custom_health_check
@@ -183,10 +186,8 @@ def _health_checks(environments: Sequence[Environment], layers: Sequence[RegionL
         health_checks[health.APPLICATION_KEY] = health.application_script(
             custom_check, has_mutating_policies=synced[0].has_mutating_policies
         )
-    if any(region.runtime for environment in environments for region in environment.regions):
-        health_checks |= dict.fromkeys(health.RUNTIME_KEYS, health.script("runtime"))
-    if any(layer.region.redis is not None for layer in layers):
-        health_checks[health.REDIS_KEY] = health.script("redis")
+    health_checks |= dict.fromkeys(health.RUNTIME_KEYS, health.script("runtime"))
+    health_checks[health.REDIS_KEY] = health.script("redis")
     return health_checks
 
 

@@ -11,6 +11,7 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.settings.add_ons import AddOns
+from charts_py.contract.settings.databases import Redis
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd import health, install
@@ -255,6 +256,14 @@ def test_regions_use_client_side_diff_on_a_hub_without_admission_policies():
 def test_hub_server_replaces_the_default_address_everywhere():
     default, arn = "https://kubernetes.default.svc", "arn:aws:eks:us-east-1:111122223333:cluster/hub"
     assert str(with_add_ons("ab", hub_server=arn)) == str(with_add_ons("ab")).replace(default, arn)
+
+
+def test_health_checks_of_a_region_s_objects_do_not_depend_on_its_features():
+    (region,) = STAGING.regions
+    variants = [replace(region, redis=Redis()), replace(region, redis=None), replace(region, runtime=False)]
+    for variant in variants:
+        generated = files([replace(STAGING, regions=(variant,))], LAYER_OBJECTS)
+        assert set(generated[install.SETTINGS_FILE][0]["data"]) >= {health.REDIS_KEY, *health.RUNTIME_KEYS}
 
 
 def test_custom_health_check_of_one_environment_is_in_every_form_of_the_settings():

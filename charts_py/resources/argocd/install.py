@@ -162,8 +162,7 @@ def health_config_map(namespace: str, health_checks: dict[str, str]) -> Manifest
             "namespace": namespace,
             "labels": {"app.kubernetes.io/part-of": "argocd"},
         },
-        # A field manager that applies empty `data` owns all of it.
-        **({"data": health_checks} if health_checks else {}),
+        "data": health_checks,
     }
 
 
@@ -171,7 +170,7 @@ def installer_settings(files: Mapping[str, Sequence[Manifest]]) -> dict[str, dic
     """Return the entries of `SETTINGS_FILE` for the programs that can own `argocd-cm`, by file."""
     if SETTINGS_FILE not in files:
         return {}
-    entries = files[SETTINGS_FILE][0].get("data", {})
+    entries = files[SETTINGS_FILE][0]["data"]
     return {
         HELM_VALUES_FILE: {"configs": {"cm": entries}},
         OPERATOR_PATCH_FILE: {"spec": {"extraConfig": entries}},
