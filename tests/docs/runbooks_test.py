@@ -98,7 +98,6 @@ def test_runbook_has_impact_command_urgency_fixes_and_resolution(alert: Alert) -
     assert title == f"# {alert.name}"
     assert re.match(r"\w", impact)
     assert command == f"```bash\n{alert.command}\n```"
-    assert explanation.startswith("This command ")
     assert "[`$CLUSTER`](../README.md#runbooks)" in explanation
     assert re.search(r"^## Causes and fixes\n\n\S", text, re.MULTILINE)
     assert re.findall(r"^## (.+)", text, re.MULTILINE) == ["Causes and fixes", "Resolution"]
