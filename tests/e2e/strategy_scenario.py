@@ -185,12 +185,27 @@ def run_strategies(suite: Suite, report: Report) -> None:
                 "a canary gets 10% of the traffic, is analyzed on its own pods, and is promoted",
                 _check_canary_promoted,
             ),
-            ("a revert is promoted without an analysis", _check_revert_skips_analysis),
+            (
+                "a revert to a failed canary is analyzed and rolled back",
+                partial(_check_failed_version_fails_again, strategy="canary", stable="3.1.0"),
+            ),
+            (
+                "the documented command promotes a reverted canary that the analysis rejects",
+                partial(_check_revert_promoted, strategy="canary", version="3.1.0"),
+            ),
             ("a canary with errors is rolled back", _check_canary_rolled_back),
             ("a canary that Prometheus does not scrape is rolled back", _check_unscraped_canary_rolled_back),
             ("a canary is rolled back if Prometheus is down", _check_rolled_back_without_prometheus),
             ("a canary waits until Prometheus has data", _check_canary_waits_for_data),
             ("a blue-green version is promoted in one step", _check_blue_green_promoted),
+            (
+                "a revert to a failed blue-green version is analyzed and rolled back",
+                partial(_check_failed_version_fails_again, strategy="blueGreen", stable="3.3.0"),
+            ),
+            (
+                "the documented command promotes a reverted blue-green version that the analysis rejects",
+                partial(_check_revert_promoted, strategy="blueGreen", version="3.3.0"),
+            ),
             ("a blue-green version with errors is rolled back", _check_blue_green_rolled_back),
             (
                 "a blue-green version is rolled back if Prometheus has no data",
@@ -285,13 +300,58 @@ def _check_canary_promoted(live: LiveApi) -> None:
             raise CheckError(f"a query selects neither the pods of {new_hash} nor their Service: {query}")
 
 
-def _check_revert_skips_analysis(live: LiveApi) -> None:
-    live.sync("canary", "3.1.1")
-    live.wait_for_version("3.1.1")
+def _check_failed_version_fails_again(live: LiveApi, strategy: Strategy, stable: str) -> None:
+    """Return to a failed version from the stable one, from another failed one, and from a later good one."""
+    failed, also_failed, fixed = (f"{stable.rpartition('.')[0]}.{patch}" for patch in (1, 2, 3))
+    _release_with_errors(live, strategy, failed, stable=stable)
+
     live.queries.clear()
-    live.sync("canary", "3.1.0")
-    live.wait_for_version("3.1.0")
-    check_equal("queries during the revert", [], live.queries)
+    live.sync(strategy, stable)
+    live.wait_for_version(stable)
+    check_equal("queries during the revert to the stable version", [], live.queries)
+    # By default, the pods of a failed version run for another 30 seconds, so this release would find them.
+    _release_with_errors(live, strategy, failed, stable=stable)
+
+    _release_with_errors(live, strategy, also_failed, stable=stable)
+    _release_with_errors(live, strategy, failed, stable=stable)
+
+    live.error_ratio = 0
+    live.sync(strategy, fixed)
+    live.wait_for_version(fixed)
+    _release_with_errors(live, strategy, failed, stable=fixed)
+
+
+def _release_with_errors(live: LiveApi, strategy: Strategy, version: str, *, stable: str) -> None:
+    """Release a version while Prometheus reports errors, and check that a new analysis rolls it back."""
+    stable_hash = live.rollout()["status"]["stableRS"]
+    earlier_runs = _failed_runs(live)
+    live.error_ratio = 0.5
+    live.sync(strategy, version)
+    live.wait_for(
+        f"version {version} is rolled back or promoted",
+        lambda rollout: (
+            rollout["status"]["stableRS"] != stable_hash
+            or (_failed_runs(live) - earlier_runs and _has_phase(rollout, "Degraded"))
+        ),
+    )
+    if live.rollout()["status"]["stableRS"] != stable_hash:
+        raise CheckError(f"version {version} replaced the stable version {stable} despite its errors")
+    live.check_serves(stable)
+
+
+def _failed_runs(live: LiveApi) -> set[str]:
+    runs = live.read("analysisruns", "argoproj.io/v1alpha1")
+    return {run["metadata"]["uid"] for run in runs if run.get("status", {}).get("phase") == "Failed"}
+
+
+def _check_revert_promoted(live: LiveApi, strategy: Strategy, version: str) -> None:
+    """Revert to a good version during an outage that fails its analysis, and promote it manually."""
+    (stable,) = set(live.versions())
+    _release_with_errors(live, strategy, version, stable=stable)
+    (script,) = examples("docs/guides/canary-releases.md", '{"promoteFull":true}')
+    live.kubectl.shell(script)
+    live.wait_for_version(version)
+    live.check_serves(version)
 
 
 def _check_canary_rolled_back(live: LiveApi) -> None:

@@ -61,10 +61,19 @@ def blue_green(platform: Platform, _: Clients) -> None:
 
 
 def _revert_without_analysis(platform: Platform, change: str) -> None:
+    """Revert a release and promote the revert, as the guide describes it for an incident."""
     old_pods, earlier_runs = pod_uids(platform, names.API), _analysis_runs(platform)
-    platform.wait_until_synced(platform.fleet.revert(change))
+    reverted_hash = _current_hash(platform)
+    revision = platform.fleet.revert(change)
+    wait_for("the Rollout has the revert", lambda: _current_hash(platform) != reverted_hash)
+    platform.kubectl.shell(guides.command("canary-releases", '{"promoteFull":true}'))
+    platform.wait_until_synced(revision)
     check_equal("the analyses of the revert", set(), _analysis_runs(platform).keys() - earlier_runs.keys())
     wait_for("the reverted pods are gone", lambda: old_pods.isdisjoint(pod_uids(platform, names.API)))
+
+
+def _current_hash(platform: Platform) -> str:
+    return platform.kubectl("get", "rollout", *_API, "-o=jsonpath={.status.currentPodHash}")
 
 
 def rolling(platform: Platform, _: Clients) -> None:

@@ -68,13 +68,15 @@ def new_version_service(region: Region) -> str | None:
 
 
 def _rollout(region: Region) -> Manifest:
-    """Return the Rollout. Like the Deployment, whose selector and template it uses, it omits `replicas`."""
+    """Return the Rollout. Like the Deployment, whose selector and template it uses, it omits `replicas`.
+
+    It has no `rollbackWindow`, because Argo Rollouts chooses the versions in that window by their age alone.
+    Even a window of one revision skips the analysis of a version that failed just before the stable one.
+    """
     options = f"{MAY_BE_MISSING[labels.SYNC_OPTIONS]},Prune=false"
     spec = {
         **SHARED_SPEC,
         "progressDeadlineAbort": True,
-        # A revert skips the analysis, during which it would get no traffic if the stable pods were down.
-        "rollbackWindow": {"revisions": SHARED_SPEC["revisionHistoryLimit"]},
         "workloadRef": {**DEPLOYMENT, "scaleDown": "progressively"},
         "strategy": _blue_green() if region.api.strategy == "blueGreen" else _canary(region),
     }
@@ -89,6 +91,9 @@ def _blue_green() -> dict[str, Any]:
             "activeService": names.API,
             "previewService": names.API_PREVIEW,
             "postPromotionAnalysis": _analysis_reference(),
+            # Stop a replaced version at once. Argo Rollouts would skip the analysis of a version whose pods
+            # are waiting to be stopped, even if that version has just failed.
+            "scaleDownDelayRevisionLimit": 0,
         }
     }
 

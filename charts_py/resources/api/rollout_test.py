@@ -46,6 +46,15 @@ def test_switching_to_a_rollout_keeps_the_deployment_and_its_pod_template(strate
     assert "template" not in spec
 
 
+@pytest.mark.parametrize("strategy", ["canary", "blueGreen"])
+def test_rollout_has_no_setting_that_lets_a_failed_version_skip_the_analysis(strategy: Strategy) -> None:
+    """The end-to-end scenario `strategies` shows the effect of these settings with Argo Rollouts."""
+    spec = objects_by_name(replace(LAB, api=Api(strategy=strategy)))["Rollout/novacron-api"]["spec"]
+    assert "rollbackWindow" not in spec
+    if strategy == "blueGreen":
+        assert spec["strategy"]["blueGreen"]["scaleDownDelayRevisionLimit"] == 0
+
+
 def test_quota_fits_old_and_new_version_during_a_rollout() -> None:
     rolling, canary = (parse(namespaces.quota(region)["pods"]).nano // 10**9 for region in (LAB, CANARY))
     assert canary - rolling >= LAB.api.max_replicas - 1

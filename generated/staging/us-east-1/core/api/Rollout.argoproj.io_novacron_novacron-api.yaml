@@ -19,8 +19,6 @@ spec:
   progressDeadlineSeconds: 600
   minReadySeconds: 10
   progressDeadlineAbort: true
-  rollbackWindow:
-    revisions: 5
   workloadRef:
     apiVersion: apps/v1
     kind: Deployment
@@ -37,3 +35,4 @@ spec:
         - name: hash
           valueFrom:
             podTemplateHashValue: Latest
+      scaleDownDelayRevisionLimit: 0
