@@ -22,7 +22,7 @@ _MAX_EXACT_INTEGER: Final = 2**53
 _MIN_PLAIN_FLOAT: Final = 1e-4
 _MAX_PLAIN_FLOAT: Final = 1e6
 _ESCAPED_IN_JSON: Final = re.compile("[<>&\u2028\u2029]")
-_SIMPLE_TEXT: Final = re.compile("[\t\n -~\u00a1-\u2027\u3000-\ud7ff]*")
+_CONTROL_OR_SYMBOL: Final = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\xa0\u2028-\u2fff\ud800-\U0010ffff]")
 _WORD: Final = re.compile(r"[-+]?[\w.~][\w.+-]*")
 _DATE: Final = re.compile(r"\d{4}-\d\d?-\d\d?($|[Tt ])")
 _BASE_60: Final = re.compile(r"[-+]?[0-9][0-9_]*(:[0-5]?[0-9])+(\.[0-9_]*)?")
@@ -122,7 +122,7 @@ def _natural_order(key: str) -> list[tuple[int, int, int]]:
 
 
 def _yaml_style(text: str) -> str | None:
-    if not _SIMPLE_TEXT.fullmatch(text):
+    if _CONTROL_OR_SYMBOL.search(text):
         raise TemplateError("NovaCron does not serialize control characters or symbols")
     if "\n" in text:
         return "|"

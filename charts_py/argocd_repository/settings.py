@@ -14,7 +14,7 @@ from charts_py.contract.repository import REVIEW_SETTINGS
 from charts_py.contract.schema.json_schema import json_schema
 from charts_py.contract.schema.load import load
 from charts_py.contract.schema.setting import setting
-from charts_py.contract.settings.environment import Waiver
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.fleet.schema_problems import find_schema_problems
 from charts_py.fleet.yaml_reader import read_yaml

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from charts_py.argocd_repository.settings import FILE, Settings
 from charts_py.contract.risks import RiskRule
-from charts_py.contract.settings.environment import Waiver
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.review.model import NotEvaluated, OtherFile, Report, Risk
 from charts_py.review.review import sort_verdicts

@@ -8,7 +8,7 @@ from typing import Final
 from charts_py.causes.line_edits import scalars
 from charts_py.contract import labels
 from charts_py.contract.accessors import text, value_at
-from charts_py.resources.consensus.consensus import is_updated_by_operator
+from charts_py.resources.consensus.update_strategy import is_updated_by_operator
 from charts_py.review.model import Verdict
 
 _CONFIGURATION_KINDS: Final = ("ConfigMap", "Secret", "SealedSecret", "ExternalSecret")

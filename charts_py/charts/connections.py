@@ -12,9 +12,9 @@ import constructs
 import jsii
 
 from charts_py.charts.manifests import Manifests, RenderError, current_synthesis, preview, replace_manifests
+from charts_py.contract.labels import INJECT
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
-from charts_py.resources.mesh.sidecar import INJECT
 from charts_py.resources.network import clients
 
 _ATTRIBUTE: Final = "_novacron_connections"

@@ -18,7 +18,7 @@ from charts_py.review.model import NotEvaluated, Report, Risk, Verdict
 
 if TYPE_CHECKING:
     from charts_py.causes.verdicts import Sources
-    from charts_py.contract.settings.environment import Waiver
+    from charts_py.contract.settings.waiver import Waiver
     from charts_py.generated_files.destinations import Destinations
     from charts_py.review.fleet.takeovers import LiveKey, Takeover
 

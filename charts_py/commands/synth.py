@@ -19,7 +19,7 @@ from charts_py.synth.streams import print_json, print_output
 
 if TYPE_CHECKING:
     from charts_py.charts.manifests import HelmCall
-    from charts_py.contract.settings.environment import Waiver
+    from charts_py.contract.settings.waiver import Waiver
     from charts_py.output.write_plan import WritePlan
 
 HELP = "generate and validate the manifests in generated/ and argocd/ from fleet/"

@@ -14,6 +14,9 @@ REGION: Final = "novacron.io/region"
 ENVIRONMENT: Final = "novacron.io/environment"
 PART: Final = "novacron.io/part"
 
+INJECT: Final = "sidecar.istio.io/inject"
+"""On a pod: whether Istio adds its sidecar."""
+
 ISSUE_CERTIFICATE: Final = "novacron.io/issue-certificate"
 """On a workload without cert-manager: the name of the TLS Secret that the operator issues and renews."""
 

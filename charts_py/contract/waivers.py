@@ -6,7 +6,7 @@ import datetime
 from collections.abc import Iterable
 from typing import Final
 
-from charts_py.contract.settings.environment import Waiver
+from charts_py.contract.settings.waiver import Waiver
 
 EXPIRED: Final = "waiver-expired"
 UNUSED: Final = "waiver-unused"

@@ -3,7 +3,7 @@ from dataclasses import replace
 
 import pytest
 
-from charts_py.contract.settings.environment import Waiver
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import find_waiver
 
 TODAY = datetime.date(2026, 12, 15)

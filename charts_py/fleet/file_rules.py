@@ -12,9 +12,9 @@ from charts_py.contract.region import FleetSettings
 from charts_py.contract.schema.load import load, rule_violations
 from charts_py.contract.schema.patterns import AWS_REGION
 from charts_py.contract.settings.delivery import ArgoCd
-from charts_py.contract.settings.environment import parse_date
 from charts_py.contract.settings.images import Images
 from charts_py.contract.settings.platform import SharedName
+from charts_py.contract.settings.waiver import parse_date
 from charts_py.fleet.merge import deep_merge
 from charts_py.fleet.settings_rules import BrokenRule
 from charts_py.fleet.suggestions import closest_match

@@ -17,8 +17,9 @@ from charts_py.contract.schema.setting import to_plain_data
 from charts_py.contract.settings.add_ons import VALUES
 from charts_py.contract.settings.additions import PATCHES
 from charts_py.contract.settings.delivery import ArgoCd
-from charts_py.contract.settings.environment import Environment, Waiver
+from charts_py.contract.settings.environment import Environment
 from charts_py.contract.settings.images import IMAGES, Images
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.version import VERSION
 from charts_py.fleet.region_links import link_regions
 from charts_py.inputs.positions import KeyPath, Node

@@ -10,7 +10,7 @@ from typing import Any
 from charts_py.contract.accessors import mapping, mappings
 from charts_py.contract.schema.patterns import KUBERNETES
 from charts_py.contract.schema.setting import matches
-from charts_py.contract.settings.environment import Waiver
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.third_party import DEFAULT_KUBERNETES
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.positions import Node

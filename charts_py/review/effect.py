@@ -12,9 +12,8 @@ from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.exclusions import exclusion
 from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.resources.argocd.projects import Grants
-from charts_py.resources.consensus.consensus import is_updated_by_operator
+from charts_py.resources.consensus.update_strategy import is_updated_by_operator
 from charts_py.review.change import Change
-from charts_py.review.database_tuning import describe_tuning
 from charts_py.review.model import (
     APPLICATION,
     CONTROLLER_RESTART,
@@ -210,6 +209,12 @@ def _patch_detail(review: ObjectReview) -> str:
         return "Prune=false protects it only after every cluster has synced this change"
     if any(review.changed(*_OPERATOR_RESTARTS.get(qualified_kind(review.object), ()))):
         return CONTROLLER_RESTART
+    if not review.is_a(POSTGRESQL, REDIS):
+        return ""
+
+    # Imported here, because this loads the settings of a region.
+    from charts_py.review.database_tuning import describe_tuning
+
     return describe_tuning(review)
 
 

@@ -8,17 +8,19 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from copy import copy
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.objects import is_hook, sync_phases
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.inputs.positions import KeyPath
-from charts_py.renderers.objects import RandomField
 from charts_py.renderers.random_values import PREVIOUS, RANDOM
 from charts_py.review.ignored_differences import covers, matching_rules
 from charts_py.review.model import ObjectReview, Risk
+
+if TYPE_CHECKING:
+    from charts_py.renderers.objects import RandomField
 
 ROTATION_RISK: Final = Risk(
     RiskRule.RANDOM_VALUE_ROTATED,

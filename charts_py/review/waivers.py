@@ -6,7 +6,7 @@ import datetime
 from collections.abc import Sequence
 from dataclasses import replace
 
-from charts_py.contract.settings.environment import Waiver
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import find_waiver
 from charts_py.review.model import Verdict
 

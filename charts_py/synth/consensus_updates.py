@@ -16,7 +16,7 @@ from functools import partial
 from charts_py.causes.attribution import PlacedObject
 from charts_py.contract import labels
 from charts_py.contract.accessors import value_at
-from charts_py.resources.consensus.consensus import is_updated_by_operator
+from charts_py.resources.consensus.update_strategy import is_updated_by_operator
 from charts_py.resources.patch import patched
 from charts_py.synth.config_checksums import json_digest
 

@@ -4,6 +4,7 @@ import yaml
 from charts_py.causes.attribution import PlacedObject
 from charts_py.contract.settings.images import ImagePin, Images
 from charts_py.resources.consensus import consensus
+from charts_py.resources.consensus.update_strategy import is_updated_by_operator
 from charts_py.resources.operator import operator
 from charts_py.resources.patch import patched
 from charts_py.synth.consensus_updates import with_consensus_checksum
@@ -36,7 +37,7 @@ def test_only_a_patch_of_the_pod_template_changes_the_region():
 )
 def test_strategy_permissions_and_checksum_follow_the_operator_image(version, tag, expected):
     region = lab(version=version, images=Images(operator=ImagePin(tag=tag)))
-    assert any(map(consensus.is_updated_by_operator, consensus.manifests(region))) == expected
+    assert any(map(is_updated_by_operator, consensus.manifests(region))) == expected
     assert ("pods/eviction" in str(operator.manifests(region))) == expected
     assert bool(region_spec(region)["monitoring"]["labels"]) == expected
 

@@ -12,7 +12,7 @@ from charts_py.contract.waivers import utc_today
 
 if TYPE_CHECKING:
     from charts_py.charts.manifests import HelmCall
-    from charts_py.contract.settings.environment import Waiver
+    from charts_py.contract.settings.waiver import Waiver
     from charts_py.fleet.problem import Problem
     from charts_py.output.write_plan import Difference, WritePlan
     from charts_py.validation.finding import Finding

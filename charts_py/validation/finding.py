@@ -6,10 +6,13 @@ import dataclasses
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.settings.checks import Level
 from charts_py.inputs.positions import Mark
+
+if TYPE_CHECKING:
+    from charts_py.contract.settings.checks import Level
 
 
 @dataclass(frozen=True, kw_only=True, order=True)

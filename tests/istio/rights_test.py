@@ -25,8 +25,8 @@ from cryptography.hazmat.primitives.serialization import (
 
 from charts_py.contract import names
 from charts_py.contract.access import flows, http_paths, ports
+from charts_py.contract.labels import INJECT
 from charts_py.resources.mesh import client_identity
-from charts_py.resources.mesh.sidecar import INJECT
 from charts_py.resources.network import clients
 from dwcp_runtime.consensus.decisions.mesh_identity import HEADER
 from tests.acp.network import unsupported_reason

@@ -2,49 +2,17 @@
 
 from __future__ import annotations
 
-import datetime
 from dataclasses import dataclass
 from typing import Literal
 
 from charts_py.contract.region import FleetRegion, FleetSettings, Region
-from charts_py.contract.rule_aliases import current_rule_id
-from charts_py.contract.schema.patterns import DATE, REGION_NAME, RULE_ID, SEMVER
+from charts_py.contract.schema.patterns import REGION_NAME, SEMVER
 from charts_py.contract.schema.setting import optional, setting
 from charts_py.contract.settings import conditions
 from charts_py.contract.settings.cluster_region import MAX_REGIONS
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.images import Images
-
-
-@dataclass(frozen=True, kw_only=True)
-class Waiver:
-    """A finding that is accepted for a while."""
-
-    rule: str = setting("ID of the rule to waive, as printed in the finding.", pattern=RULE_ID)
-    object: str = setting(
-        "Object that the waiver applies to, as printed in the finding: `Kind.group namespace/name`.",
-        max_length=600,
-    )
-    reason: str = setting("Why the finding is accepted.", max_length=400)
-    expires: str = setting("Last day on which the waiver applies, as YYYY-MM-DD.", pattern=DATE)
-
-    @property
-    def last_day(self) -> datetime.date | None:
-        """The expiry date, or None if it is not a calendar date."""
-        return parse_date(self.expires)
-
-    def is_expired(self, today: datetime.date) -> bool:
-        return self.last_day is None or self.last_day < today
-
-    def matches(self, rule: str, *names: str) -> bool:
-        return current_rule_id(self.rule) == rule and self.object in names
-
-
-def parse_date(text: str) -> datetime.date | None:
-    try:
-        return datetime.date.fromisoformat(text)
-    except ValueError:
-        return None
+from charts_py.contract.settings.waiver import Waiver
 
 
 @dataclass(frozen=True, kw_only=True)

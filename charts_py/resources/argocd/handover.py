@@ -7,14 +7,16 @@ forward until `novacron synth --forget-removed`, because Git does not show when 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import mappings, text, texts
 from charts_py.contract.deletion_protection import with_annotation
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.resources.argocd.projects import argocd_object
+
+if TYPE_CHECKING:
+    from charts_py.contract.settings.delivery import ArgoCd
 
 ADOPTION_ANNOTATIONS: Final = {
     "argocd.argoproj.io/client-side-apply-migration-manager": "argocd-applicationset-controller"

@@ -5,14 +5,16 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.argocd.application import IN_CLUSTER_SERVER
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.resources.objects import manifest
+
+if TYPE_CHECKING:
+    from charts_py.contract.settings.delivery import ArgoCd
 
 API_VERSION: Final = "argoproj.io/v1alpha1"
 COMPONENT: Final = "delivery"

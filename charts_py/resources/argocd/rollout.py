@@ -13,14 +13,15 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Mapping, Sequence
 from itertools import repeat
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import mapping
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.settings.delivery import ArgoCd
-from charts_py.fleet.merge import deep_merge
 from charts_py.resources.argocd.projects import git_source
+
+if TYPE_CHECKING:
+    from charts_py.contract.settings.delivery import ArgoCd
 
 DIRECTORY: Final = "rollouts"
 """The directory under `argocd/` for rollouts. Each rollout has its own subdirectory, because Argo CD reads
@@ -130,7 +131,7 @@ def from_jsonnet(text: str) -> list[Manifest]:
             json.JSONDecoder().raw_decode(text.partition(f"local {name} = ")[2])[0]
             for name in ("common", "regions")
         )
-        return [deep_merge(common, region, keep_nulls=True) for region in regions]
+        return [_with(common, region) for region in regions]
     except ValueError:
         return []
 
@@ -158,3 +159,11 @@ def _without(value: dict[str, Any], common: dict[str, Any]) -> dict[str, Any]:
         for key, entry in value.items()
         if key not in common or common[key] != entry
     }
+
+
+def _with(common: Mapping[str, Any], difference: dict[str, Any]) -> dict[str, Any]:
+    """Return the value from which `_without` made `difference`."""
+    merged = dict(common)
+    for key, entry in difference.items():
+        merged[key] = _with(mapping(common, key), entry) if isinstance(entry, dict) else entry
+    return merged

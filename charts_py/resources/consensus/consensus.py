@@ -10,7 +10,6 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.access import ports
-from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
 from charts_py.contract.region import Region, operator_restarts_members
@@ -73,16 +72,6 @@ def allows_plaintext(region: Region) -> bool:
     In a mesh, the sidecars handle mutual TLS, and forward requests in plaintext.
     """
     return region.consensus.plain_keys or in_mesh(region, names.CONSENSUS)
-
-
-def is_updated_by_operator(workload: Manifest | None) -> bool:
-    """Return whether this is the consensus StatefulSet, and it leaves restarts to the operator."""
-    return (
-        text(workload, "kind") == "StatefulSet"
-        and text(workload, "metadata", "namespace") == names.NAMESPACE
-        and text(workload, "metadata", "name") == names.CONSENSUS
-        and text(workload, "spec", "updateStrategy", "type") == "OnDelete"
-    )
 
 
 def _stateful_set(region: Region) -> Manifest:

@@ -6,16 +6,18 @@ The sidecar must therefore write that header on every request that it forwards.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.access import ports
 from charts_py.contract.accessors import mappings, texts
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
-from charts_py.contract.region import Region
 from charts_py.resources.mesh.envoy_filter import http_settings
 from charts_py.resources.objects import add_on
+
+if TYPE_CHECKING:
+    from charts_py.contract.region import Region
 
 NAME: Final = f"{names.CONSENSUS}-client-identity"
 

@@ -8,13 +8,14 @@ from typing import Any, Final
 from charts_py.contract import labels, names
 from charts_py.contract.access.flows import FLOWS, WORKLOADS, Flow, Workload
 from charts_py.contract.access.ports import SIDECAR_METRICS
+from charts_py.contract.labels import INJECT
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.resources.admission import forbid_unless, match_writes, validating_policy
 from charts_py.resources.backup.backup import included_namespaces
 from charts_py.resources.mesh import client_identity, proxy_timeouts
 from charts_py.resources.mesh import traffic as mesh_traffic
-from charts_py.resources.mesh.sidecar import INJECT, bypass_ports, in_mesh
+from charts_py.resources.mesh.sidecar import bypass_ports, in_mesh
 from charts_py.resources.objects import add_on
 
 TRUST_DOMAIN: Final = "cluster.local"

@@ -12,10 +12,10 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.access import ports
 from charts_py.contract.access.ports import Port
+from charts_py.contract.labels import INJECT
 from charts_py.contract.region import Region
 from charts_py.contract.settings.compute import compute
 
-INJECT: Final = "sidecar.istio.io/inject"
 NATIVE_SIDECAR: Final = "sidecar.istio.io/nativeSidecar"
 EXCLUDE_INBOUND: Final = "traffic.sidecar.istio.io/excludeInboundPorts"
 EXCLUDE_OUTBOUND: Final = "traffic.sidecar.istio.io/excludeOutboundPorts"

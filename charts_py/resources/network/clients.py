@@ -11,10 +11,11 @@ from charts_py.contract.access import ports
 from charts_py.contract.access.flows import Flow, Workload
 from charts_py.contract.access.ports import Port
 from charts_py.contract.accessors import mapping, text
+from charts_py.contract.labels import INJECT
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.resources.mesh.mesh import TRUST_DOMAIN
-from charts_py.resources.mesh.sidecar import INJECT, in_mesh
+from charts_py.resources.mesh.sidecar import in_mesh
 from charts_py.resources.network import policies
 
 _TEMPLATE_PATHS: Final = {"Pod": (), "CronJob": ("spec", "jobTemplate", "spec", "template")}

@@ -9,12 +9,12 @@ from __future__ import annotations
 from typing import Any, Final
 
 from charts_py.contract import labels, names
+from charts_py.contract.labels import INJECT
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
 from charts_py.contract.region import Region
 from charts_py.contract.settings.compute import compute
 from charts_py.resources import namespaces, pods, rbac
-from charts_py.resources.mesh.sidecar import INJECT
 from charts_py.resources.network.policies import network_policy
 from charts_py.resources.objects import disruption_budget
 from charts_py.resources.operator import operator

@@ -13,10 +13,10 @@ from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping
+from charts_py.contract.labels import INJECT
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.backup.locations import velero_object
 from charts_py.resources.backup.restore import RUN_LABEL, staging_namespace
-from charts_py.resources.mesh.sidecar import INJECT
 from charts_py.restore.decisions.inventory import name_of, namespace_of, uid
 from charts_py.restore.decisions.placement import Placement
 from charts_py.restore.decisions.progress import Progress, Volume

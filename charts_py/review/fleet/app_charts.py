@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.charts.manifests import HelmCall
-from charts_py.contract.settings.environment import Waiver
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.inputs.git import find_git_root
 from charts_py.renderers.cache import Cache

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from charts_py.contract.accessors import identify
-from charts_py.contract.settings.environment import Waiver
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.inputs.git import file_at, read_file
 from charts_py.inputs.yaml_loader import load_manifests
 from charts_py.renderers.objects import RepeatedKey, repeated_keys_of

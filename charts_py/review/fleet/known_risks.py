@@ -10,7 +10,6 @@ from charts_py.generated_files.argocd_files import instance_of
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.inputs.documents import is_manifest_file, parse_objects
-from charts_py.resources.argocd import add_ons
 from charts_py.resources.argocd.deployed import ADOPTED
 from charts_py.review.fleet.teams.boundaries import TeamBoundaries
 from charts_py.review.fleet.teams.routes import ROUTE_KINDS
@@ -41,6 +40,9 @@ class KnownRisks:
             if directory is not None and (review.new is None or self._is_replaced(directory)):
                 return applications.delete_hook_risks(self._objects_in(directory))
             if review.new is None:
+                # Imported here, because this loads the generator.
+                from charts_py.resources.argocd import add_ons
+
                 return applications.delete_hook_risks(add_ons.delete_hooks(review.old))
         elif review.built_in and review.is_a(PROJECT):
             return self._teams.of_project(review, path)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.settings.environment import Waiver
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.fleet.manifest_directory import Kustomization
 from charts_py.inputs.git import find_git_root
 from charts_py.renderers.cache import Cache

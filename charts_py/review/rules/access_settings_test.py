@@ -1,10 +1,11 @@
 """How the diff rates changes to `consensus.rights` in a mesh."""
 
+from charts_py.contract.labels import INJECT
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import ServiceMesh
 from charts_py.contract.settings.workloads import Consensus, KeyRight
 from charts_py.resources.consensus import consensus
-from charts_py.resources.mesh import client_identity, sidecar
+from charts_py.resources.mesh import client_identity
 from tests.fakes.reviewed_change import ratings, risks, workload
 
 WEB = KeyRight(name="web", namespace="shop", prefix="shop/", may="write")
@@ -21,7 +22,7 @@ def objects(*rights, enforced=True):
         consensus=Consensus(rights=rights, rights_in_mesh=enforced),
     )
     (members,) = (each for each in consensus.manifests(region) if each["kind"] == "StatefulSet")
-    members["spec"]["template"]["metadata"]["labels"][sidecar.INJECT] = "true"
+    members["spec"]["template"]["metadata"]["labels"][INJECT] = "true"
     return [members, *client_identity.manifests(region)]
 
 

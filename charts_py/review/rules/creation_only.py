@@ -7,8 +7,8 @@ from typing import Final
 
 from charts_py.contract import clouds
 from charts_py.contract.accessors import mapping
+from charts_py.contract.labels import INJECT
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.resources.mesh.sidecar import INJECT
 from charts_py.review.model import APPLICATION, POSTGRESQL, ObjectReview, Risk
 from charts_py.review.postgresql import major_change
 from charts_py.review.rule_registry import on_apply

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.risks import RiskRule
-from charts_py.contract.settings.environment import Waiver
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.renderers.errors import NotRenderedError
 from charts_py.review.model import Risk

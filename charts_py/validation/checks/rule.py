@@ -6,10 +6,12 @@ import difflib
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.settings.checks import Checks, Level
+
+if TYPE_CHECKING:
+    from charts_py.contract.settings.checks import Checks, Level
 
 Problem = tuple[ObjectId, str, str]
 """The object, the field and the error message."""

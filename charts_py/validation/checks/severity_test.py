@@ -2,7 +2,7 @@ import pytest
 
 from charts_py.contract.rule_aliases import RULE_ALIASES
 from charts_py.contract.settings.checks import ChartChecks, Checks
-from charts_py.contract.settings.environment import Waiver
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import utc_today
 from charts_py.validation.checks.severity import assign_severity, invalid_settings
 from charts_py.validation.checks.waivers import apply, parse_object_id

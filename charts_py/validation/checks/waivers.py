@@ -11,7 +11,8 @@ from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.risks import RISK_DOCS
 from charts_py.contract.rule_aliases import current_rule_id
-from charts_py.contract.settings.environment import Environment, Waiver
+from charts_py.contract.settings.environment import Environment
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import EXPIRED, UNUSED, UNWAIVABLE, find_waiver
 from charts_py.validation.checks.rule import Rule, RuleSeverity, suggest
 from charts_py.validation.finding import Finding

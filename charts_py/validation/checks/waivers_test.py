@@ -4,7 +4,8 @@ import pytest
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.delivery import ArgoCd
-from charts_py.contract.settings.environment import Environment, Waiver
+from charts_py.contract.settings.environment import Environment
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.validation.checks.waivers import apply, expiry_warnings, parse_object_id, unwaived_findings
 from charts_py.validation.finding import Finding
 

@@ -7,7 +7,7 @@ from typing import Final
 import yaml
 
 from charts_py.contract import labels
-from charts_py.resources.mesh.sidecar import INJECT
+from charts_py.contract.labels import INJECT
 from charts_py.resources.prerequisites.helm import Chart
 from tests.e2e.add_ons.controllers import PLACEHOLDER_IMAGE, SECRET_FLAG
 from tests.harness.kubectl import Object

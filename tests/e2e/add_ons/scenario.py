@@ -18,7 +18,7 @@ import yaml
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, text
-from charts_py.resources.mesh.sidecar import INJECT
+from charts_py.contract.labels import INJECT
 from charts_py.resources.prerequisites.add_ons import ADD_ONS, AddOn
 from charts_py.resources.prerequisites.helm import Chart
 from tests.e2e.add_ons.charts import CHART_LABEL, chart_files

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
+from functools import cache
 from typing import Final
 
 from charts_py.contract import names
@@ -13,18 +14,22 @@ from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.resources.argocd.projects import Grants, is_pattern
-from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from charts_py.review.model import ObjectReview, Risk
 
 _MAX_LISTED: Final = 5
-_PLATFORM_NAMESPACES: Final = frozenset(
-    {
+
+
+@cache
+def _platform_namespaces() -> set[str]:
+    # Imported here, because this loads the generator.
+    from charts_py.resources.prerequisites.add_ons import ADD_ONS
+
+    return {
         *(names.NAMESPACE, names.SYSTEM_NAMESPACE, names.DRILL_NAMESPACE, names.RESTORE_NAMESPACE),
         *(chart.namespace for add_on in ADD_ONS for chart in add_on.charts),
         # NovaCron uses these programs, but has no chart for them.
         *(names.ARGOCD_NAMESPACE, "karmada-cluster", "karmada-system", "karpenter", "kubevirt"),
     }
-)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -40,7 +45,7 @@ class Boundary:
         """Return the owner of a namespace, or "" if teams can use it."""
         if namespace == "default" or namespace.startswith("kube-"):
             return "Kubernetes"
-        if namespace in _PLATFORM_NAMESPACES or namespace in self.configured_namespaces:
+        if namespace in _platform_namespaces() or namespace in self.configured_namespaces:
             return "the platform"
         return ""
 

@@ -8,8 +8,8 @@ from typing import Any, Final
 from charts_py.contract import labels, names, selectors
 from charts_py.contract.access import ports
 from charts_py.contract.accessors import mapping, mappings, number, text
+from charts_py.contract.labels import INJECT
 from charts_py.contract.manifest import Manifest
-from charts_py.resources.mesh.sidecar import INJECT
 from charts_py.resources.network.policies import DEFAULT_DENY
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
