@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Final
 
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.argocd.application import IN_CLUSTER, IN_CLUSTER_SERVER
 from charts_py.contract.labels import ARGOCD_SECRET
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.records import frozen_record
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class Cluster:
     """A registered cluster, without its credentials."""
 

@@ -28,6 +28,7 @@ from charts_py.contract.accessors import mapping, mappings, text, texts, value_a
 from charts_py.contract.argocd.application import RESOURCES_FINALIZER
 from charts_py.contract.labels import ARGOCD_SECRET
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.records import frozen_record
 from charts_py.inputs.yaml_errors import YamlError
 from charts_py.inputs.yaml_loader import load_value
 
@@ -61,7 +62,7 @@ class GitRepository(Protocol):
     def read(self, paths: Sequence[str]) -> Mapping[str, bytes]: ...
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class Expansion:
     """The Applications of an ApplicationSet, and the limits of what they show."""
 

@@ -8,6 +8,8 @@ import re
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from charts_py.contract.records import frozen_record
+
 _PREFIX: Final = "placeholder-"
 
 PULL_REQUEST_LABELS: Final = {
@@ -46,7 +48,7 @@ class OpenParameters(dict[str, Any]):
         return placeholder(key)
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class Unevaluated:
     """A part of an ApplicationSet whose effect the generated Applications do not show."""
 

@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Final, Literal, NamedTuple
 
+from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import AWS_ROLE, UUID
 
 
@@ -22,7 +23,7 @@ class NodeLabel(NamedTuple):
     value: str
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class ObjectStore:
     """An object storage service, which holds Velero backups and PostgreSQL archives."""
 
@@ -77,7 +78,7 @@ class TokenEndpoint(NamedTuple):
     port: int
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class IdentityMethod:
     """A way to give a pod a cloud identity without a stored key."""
 
@@ -118,7 +119,7 @@ AKS_IDENTITY: Final = IdentityMethod(
 )
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class Cloud:
     """The provider of a cluster's nodes. Most defaults also apply to on-premises clusters."""
 

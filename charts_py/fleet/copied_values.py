@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from charts_py.contract.accessors import text
+from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.merge import setting_path
@@ -13,7 +14,7 @@ from charts_py.fleet.problem import Problem, format_path
 from charts_py.inputs.positions import KeyPath
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class _Claim:
     """A region's use of something that must be unique in the fleet."""
 

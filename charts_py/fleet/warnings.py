@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any
 
 from charts_py.contract import names
@@ -19,6 +18,7 @@ from charts_py.contract.accessors import mapping
 from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.clouds import LOAD_BALANCER_GUIDE
 from charts_py.contract.grouping import group_by
+from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.contract.settings.checks import CHECKS, chart_names
 from charts_py.contract.settings.images import IMAGES
@@ -89,7 +89,7 @@ def _at_setting(file: FleetSource, region: Region, setting: tuple[str, ...], mes
     return file.problem(setting_path(file.root, region.position, setting), message)
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class StoreFacts:
     """What the generated manifests of a region say about its replica store."""
 

@@ -15,6 +15,7 @@ from typing import Any, Final, NamedTuple, Protocol
 from charts_py.contract.accessors import value_at, walk_mappings
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.records import frozen_record
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.inputs.positions import KeyPath
 from charts_py.review.change import Change, Operation
@@ -128,7 +129,7 @@ class SyncNote(NamedTuple):
     """Whether no sync applies the change."""
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class ObjectReview:
     """An object before and after the change. It can contain secrets, unlike a `Verdict`.
 
@@ -274,7 +275,7 @@ class ObjectReview:
         return all(old[key] is new[key] for key in old if key != "metadata")
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class Verdict:
     """The effect and risks of a change to one object, for all clusters in which they are the same."""
 
@@ -330,7 +331,7 @@ class Verdict:
         return object_diff(self.old, self.new, self.context_lines)
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class OtherFile:
     """A file that differs although no verdict covers it."""
 
@@ -361,7 +362,7 @@ class FileState(StrEnum):
     NOT_EVALUATED = "not evaluated"
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class ChangedFile:
     """A changed file of an Argo CD repository, with its one state."""
 
@@ -386,7 +387,7 @@ class ChartUpdate(NamedTuple):
     location: str
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class Report:
     """Everything that differs between two versions of the generated manifests."""
 

@@ -11,12 +11,13 @@ two commits leaves no trace. Outside a Git repository, the files on disk stand i
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from pathlib import Path
 
 from charts_py.contract import names
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.records import frozen_record
 from charts_py.contract.repository import is_moved_copy, path_in_region
 from charts_py.inputs import git
 from charts_py.output.canonical import provenance_header
@@ -27,7 +28,7 @@ from charts_py.synth.generated_version import Version, forgotten_on_disk, read_c
 from charts_py.synth.grant_history import GrantHistory, read_grant_history
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class Committed:
     """What the clusters may run when the next commit reaches them."""
 
@@ -43,7 +44,7 @@ class Committed:
     grants: GrantHistory = field(default_factory=GrantHistory)
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class _History:
     """The versions that can have records for the next commit."""
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from charts_py.contract.records import frozen_record
 from charts_py.contract.waivers import utc_today
 
 if TYPE_CHECKING:
@@ -23,7 +24,7 @@ HelmReviewer = Callable[[Path, Sequence["HelmCall"], Sequence["Waiver"]], list[s
 """Returns warnings about the values of the app's Helm releases."""
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class Request:
     """The options of one synth run."""
 

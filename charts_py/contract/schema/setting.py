@@ -10,9 +10,11 @@ from __future__ import annotations
 import dataclasses
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import MISSING, dataclass, field
+from dataclasses import MISSING, field
 from functools import cache
 from typing import TYPE_CHECKING, Any, TypeVar, dataclass_transform
+
+from charts_py.contract.records import frozen_record
 
 if TYPE_CHECKING:
     from charts_py.contract.settings.conditions import Use
@@ -23,7 +25,7 @@ _ACRONYMS = {"url": "URL", "cidrs": "CIDRs"}
 _Settings = TypeVar("_Settings")
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class Condition:
     """A condition without which a setting has no effect. Synth's warning and the reference derive from it."""
 
@@ -38,7 +40,7 @@ class Condition:
     """Whether one region without the effect gets the warning, even if other regions use the same value."""
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class SettingInfo:
     """The metadata of a setting, apart from its type. All limits are inclusive."""
 
@@ -70,7 +72,7 @@ class SettingInfo:
         return f"{self.doc} It applies only if {conditions}." if conditions else self.doc
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class CelRule:
     """A validation rule that involves several fields of one class."""
 
@@ -96,9 +98,9 @@ def optional(doc: str, default_text: str | None = None, **info: Any) -> Any:
 def settings_class(cls: type[_Settings]) -> type[_Settings]:
     """Create a frozen, keyword-only dataclass. Use this for a public class that has a required setting.
 
-    Under a plain `@dataclass`, type checkers take every call of `setting` for a default value.
+    Under `@frozen_record`, type checkers take every call of `setting` for a default value.
     """
-    return dataclass(frozen=True, kw_only=True)(cls)
+    return frozen_record(cls)
 
 
 def setting_info(declared: dataclasses.Field[Any]) -> SettingInfo:

@@ -1,12 +1,11 @@
 """Settings of the cluster add-ons, such as cert-manager and Istio, that Argo CD installs."""
-# ruff: noqa: RUF009 (`_add_on` returns a dataclass field)
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Any, Final
 
+from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import CHART_REPOSITORY, SEMVER
 from charts_py.contract.schema.setting import optional, setting
 from charts_py.contract.settings import conditions
@@ -15,7 +14,7 @@ VALUES: Final = "values"
 """The key of a chart's Helm values. Nulls below it are preserved when settings are merged."""
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class AddOnSettings:
     """Installation settings of one add-on."""
 
@@ -49,7 +48,7 @@ def _add_on(doc: str, *, needed_by: str) -> Any:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class AddOns:
     """Add-ons that Argo CD installs when the region's other settings need them."""
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
 from datetime import datetime
 from typing import Final
+
+from charts_py.contract.records import frozen_record
 
 MIN_BITS_PER_SECOND: Final = 1_000_000
 """The lowest bandwidth limit that can be set."""
@@ -36,7 +37,7 @@ def parse_rate(text: str) -> int:
     return bits
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class RateSchedule:
     """A bandwidth limit that depends on the time of day. The first period that contains the time applies."""
 

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 
 from charts_py.contract import names
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.contract.repository import layer_directory
 from charts_py.contract.settings.delivery import LayerSettings
@@ -22,7 +23,7 @@ counts as the layer `app/NAME`.
 """
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class PinnedContent:
     """What a layer has in the commit of its override."""
 
@@ -32,7 +33,7 @@ class PinnedContent:
     application: ArgoApplication | None = None
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class RegionLayer:
     """What one Application syncs to one cluster."""
 

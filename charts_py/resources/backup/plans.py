@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from datetime import timedelta
 from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.cron import longest_gap, overdue_after, parse_cron
+from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.contract.settings.backup_schedules import BackupSchedules, CrossRegionBackup
 
@@ -19,7 +20,7 @@ so the first 60 regions each get a different offset.
 """
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class BackupPlan:
     name: str
     cron: str
@@ -36,7 +37,7 @@ class BackupPlan:
         return overdue_after(self.cron)
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class BackupPlans:
     hourly: BackupPlan
     daily: BackupPlan

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any, Final
 
 from charts_py.contract import labels, names, selectors
@@ -13,6 +12,7 @@ from charts_py.contract.access.ports import Port
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.labels import INJECT
 from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.resources.mesh.mesh import TRUST_DOMAIN
 from charts_py.resources.mesh.sidecar import in_mesh
@@ -25,7 +25,7 @@ class ClientError(ValueError):
     """A policy cannot allow a workload's connections."""
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class Client:
     """The pods of one of the user's workloads."""
 
@@ -35,7 +35,7 @@ class Client:
     service_account: str
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class Server:
     """The pods of a component, and the port that clients use."""
 

@@ -7,9 +7,10 @@ read its `sources` again.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Final, NamedTuple
 
+from charts_py.contract.records import frozen_record
 from charts_py.contract.third_party import minor_number
 from charts_py.contract.version_order import version_numbers
 
@@ -43,7 +44,7 @@ class Kubernetes(NamedTuple):
         return self.oldest if self.oldest == self.newest else f"{self.oldest} to {self.newest}"
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class UpgradeRules:
     sources: tuple[str, ...]
     kubernetes: Mapping[str, Kubernetes] = field(default_factory=dict)

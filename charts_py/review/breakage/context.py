@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
+
+from charts_py.contract.records import frozen_record
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -14,7 +15,7 @@ if TYPE_CHECKING:
     from charts_py.validation.finding import Finding
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class ValidationContext:
     external: Sequence[ExternalObject] = ()
     """The objects that exist although no manifest defines them."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cached_property
 from itertools import product
 from typing import Any, Final, NamedTuple
@@ -12,6 +12,7 @@ from typing import Any, Final, NamedTuple
 from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import mappings, number, string_map, text, value_at
 from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.records import frozen_record
 from charts_py.review.connections.addresses import Address, addresses_in, own_addresses, uses_proxy
 from charts_py.review.connections.policies import Direction, Labels, Pods, Policies, Port
 from charts_py.review.model import NETWORK_POLICY
@@ -37,7 +38,7 @@ class Route(NamedTuple):
     ports: Sequence[Port]
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class Need:
     """A destination that a workload connects to. One open route is enough."""
 
