@@ -187,8 +187,13 @@ def layer_of_regional_argocd(path: str) -> str | None:
     return layer_directory(environment, region, "core")
 
 
+def is_optional_file(path: str) -> bool:
+    """Return whether neither an Application nor `novacron connect` applies the file."""
+    return path.startswith(f"{ARGOCD}/{INSTALL}/optional/")
+
+
 def is_applied_manually(path: str) -> bool:
-    """Return whether an administrator applies the file with kubectl.
+    """Return whether an administrator applies the file, usually with `novacron connect`.
 
     Argo CD never updates or prunes the objects in such a file.
     """

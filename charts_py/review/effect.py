@@ -165,9 +165,8 @@ def _reason_to_skip(review: ObjectReview) -> str:
 def _manual_effect(review: ObjectReview) -> tuple[Effect, str]:
     if review.new is None:
         return Effect.LEFT, "it was applied manually and remains until you delete it"
-    if review.old is None:
-        return Effect.CREATED, "after you apply it with kubectl"
-    return Effect.PATCHED, "after you apply it again with kubectl"
+    step = "after you apply it with kubectl" if review.is_optional else "after you run `novacron connect`"
+    return Effect.CREATED if review.old is None else Effect.PATCHED, step
 
 
 def _removal_effect(review: ObjectReview) -> tuple[Effect, str]:

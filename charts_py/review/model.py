@@ -150,7 +150,9 @@ class ObjectReview:
     """Whether Argo CD stops syncing the object to this cluster, because its layer is empty or its region was
     removed, renamed or moved to another cluster."""
     applied_manually: bool = False
-    """Whether an administrator applies it with kubectl."""
+    """Whether an administrator applies it, usually with `novacron connect`."""
+    is_optional: bool = False
+    """Whether it is in `argocd/install/optional/`, which `novacron connect` does not apply."""
     client_side_apply: bool = False
     """Whether its Application is known not to use server-side apply."""
     unprunable: bool = False
@@ -195,6 +197,7 @@ class ObjectReview:
             bool(self.application),
             self.no_longer_synced,
             self.applied_manually,
+            self.is_optional,
             self.client_side_apply,
             self.unprunable,
             self.built_in,

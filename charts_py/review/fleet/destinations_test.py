@@ -322,6 +322,13 @@ def root_application_file(region: str) -> ChangedFile:
     return ChangedFile(path=f"argocd/lab/{region}/novacron-core.yaml", old=None, new=text.encode())
 
 
+def test_optional_file_needs_kubectl_instead_of_connect() -> None:
+    file = replace(root_application_file("new"), path="argocd/install/optional/alert.yaml")
+    destinations = Destinations(before=Revision(), after=Revision())
+    (created,) = review_files([file], WorkingTree(Path("/nonexistent")), destinations)
+    assert created.detail == "after you apply it with kubectl"
+
+
 def test_manually_applied_object_stays_until_it_is_reapplied_or_deleted() -> None:
     old, new = (
         replace(root_application_file("old"), old=root_application_file("old").new, new=None),
@@ -330,7 +337,7 @@ def test_manually_applied_object_stays_until_it_is_reapplied_or_deleted() -> Non
     clusters = Revision(fleet_clusters={"lab/old": "c", "lab/new": "c"})
     destinations = Destinations(before=clusters, after=clusters)
     (changed,) = review_files([old, new], WorkingTree(Path("/nonexistent")), destinations)
-    assert (changed.effect, changed.detail) == (Effect.PATCHED, "after you apply it again with kubectl")
+    assert (changed.effect, changed.detail) == (Effect.PATCHED, "after you run `novacron connect`")
     (removed,) = review_files([old], WorkingTree(Path("/nonexistent")), destinations)
     assert removed.effect is Effect.LEFT
 

@@ -18,7 +18,12 @@ from charts_py.contract.repository import (
     moved_copy_path,
     path_in_region,
 )
-from charts_py.generated_files.destinations import Destinations, TargetCluster, is_applied_manually
+from charts_py.generated_files.destinations import (
+    Destinations,
+    TargetCluster,
+    is_applied_manually,
+    is_optional_file,
+)
 from charts_py.review.model import ObjectReview
 
 
@@ -89,6 +94,7 @@ class Locator:
             application=synced_directory or containing_layer_directory(path) or "",
             no_longer_synced=is_removed and self._loses_application(changed),
             applied_manually=is_applied_manually(path),
+            is_optional=is_optional_file(path),
             unprunable=is_removed and synced_directory is not None and not self._is_prunable(changed),
             built_in=_is_built_in(path),
             argocd_cluster=changed.argocd_cluster,
