@@ -16,7 +16,7 @@ from typing import Final
 
 from charts_py import contexts
 from charts_py.commands import exit_codes, hub_options
-from charts_py.contract import names
+from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
@@ -29,7 +29,13 @@ from charts_py.hub.hidden_checks import own_redis_check
 from charts_py.hub.identity import find_conflicts
 from charts_py.hub.progress import Goal, Rollout, find_rollouts
 from charts_py.hub.report import waiting_lines
-from charts_py.hub.repository_access import MAX_WAIT_SECONDS, MIN_WAIT_SECONDS, find_repository_problem
+from charts_py.hub.repository_access import (
+    MAX_WAIT_SECONDS,
+    MIN_WAIT_SECONDS,
+    find_repository_problem,
+    wait_seconds,
+)
+from charts_py.hub.source_switch import SourceSwitch
 from charts_py.hub.wait import wait_for_rollouts
 from charts_py.kubectl import REQUEST_TIMEOUT_SECONDS, Kubectl, RequestFailedError
 from charts_py.resources.argocd.projects import applications_path
@@ -39,7 +45,10 @@ from charts_py.synth.streams import print_diagnostic, print_json, print_output
 HELP = "install or update the fleet's health checks, policies and root Applications in Argo CD"
 EXAMPLE = "novacron connect --context hub"
 EXIT_CODES = (
-    exit_codes.failed_if("Argo CD cannot read the repository, or the add-ons did not become healthy in time"),
+    exit_codes.failed_if(
+        "Argo CD cannot read the repository, a sync of the previous branch or repository did not end, or the "
+        "add-ons did not become healthy in time"
+    ),
 )
 
 # Under kubectl's default field manager, applying argocd-cm could delete the installation's other keys.
@@ -60,8 +69,14 @@ class _Step:
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     hub_options.add_arguments(
         parser,
-        timeout_help="give up waiting for the add-ons after this long. The wait for Argo CD to read the "
-        f"repository has the same limit, kept between {MIN_WAIT_SECONDS} and {MAX_WAIT_SECONDS} seconds",
+        timeout_help="give up waiting for the add-ons after this long. The waits for Argo CD to read the "
+        "repository and to switch to another branch or URL have the same limit, kept between "
+        f"{MIN_WAIT_SECONDS} and {MAX_WAIT_SECONDS} seconds",
+    )
+    parser.add_argument(
+        "--skip-add-on-wait",
+        action="store_true",
+        help="connect new layers even if an add-on is not healthy",
     )
 
 
@@ -99,21 +114,33 @@ def run(arguments: argparse.Namespace) -> int:
             # Another controller can have reverted the changes.
             _require(checks.check_hub(files, hub.get), kubectl.context)
 
-        if names.ADD_ONS in files.roots and any(step.name not in live for step in roots[1:]):
+        switch = SourceSwitch(hub=hub, kubectl=kubectl)
+        has_new_layer = any(step.name not in live for step in roots[1:])
+        if names.ADD_ONS in files.roots and has_new_layer and not arguments.skip_add_on_wait:
             first = roots.pop(0)
             apply(first)
-            waiting = _check_repository([first], hub, kubectl, checkout, arguments.timeout)
+            waiting = _follow_roots([first], files, switch, checkout, arguments.timeout)
             if not waiting:
                 add_ons = _wait_for_add_ons(files, hub, kubectl, checkout, arguments.timeout)
                 if waiting := waiting_lines(add_ons, full_errors=arguments.json):
-                    next_step = "The add-ons are not healthy yet. Run the command again to continue."
+                    next_step = (
+                        "The add-ons are not healthy yet. Run the command again to continue. To connect the "
+                        "other layers despite a broken add-on, add --skip-add-on-wait."
+                    )
         if not waiting:
             for step in roots:
                 apply(step)
-            waiting = _check_repository(roots, hub, kubectl, checkout, arguments.timeout)
+            waiting = _follow_roots(roots, files, switch, checkout, arguments.timeout)
 
     if arguments.json:
-        print_json({"connected": not waiting, "applied": applied, "waiting": waiting})
+        print_json(
+            {
+                "connected": not waiting,
+                "applied": applied,
+                "terminated": switch.terminated,
+                "waiting": waiting,
+            }
+        )
     elif waiting:
         print_output("\n".join([*waiting, next_step]))
     else:
@@ -129,20 +156,30 @@ def _require(results: list[Prerequisite], context: str) -> None:
         raise UserError(contexts.in_advice(message, context))
 
 
-def _check_repository(
-    roots: list[_Step], hub: HubClient, kubectl: Kubectl, checkout: Checkout, timeout_seconds: int
+def _follow_roots(
+    roots: list[_Step], files: HubFiles, switch: SourceSwitch, checkout: Checkout, timeout_seconds: int
 ) -> list[str]:
-    """Return why Argo CD cannot read the root Applications' sources and what to do, or no lines if it can."""
+    """Wait until Argo CD reads these layers from their sources. Return what prevents it, and what to do."""
+    hub = switch.hub
+    root_names = [step.name for step in roots]
     print_diagnostic("waiting for Argo CD to read the repository")
-    if problem := find_repository_problem([step.name for step in roots], hub, kubectl, timeout_seconds):
+    if problem := find_repository_problem(root_names, hub, switch.kubectl, timeout_seconds):
         return [problem.description, problem.advice]
 
     root = hub.get(f"{applications_path(hub.namespace)}/{roots[0].name}")
-    if not checkout.is_contained_in(text(root, "status", "sync", "revision")):
+    is_pushed = checkout.is_contained_in(text(root, "status", "sync", "revision"))
+    if not is_pushed:
         print_diagnostic(
             f"warning: Argo CD tracks {text(root, 'spec', 'source', 'targetRevision')}, which does not "
             f"contain your commit {checkout.head[:8]}; push or merge it"
         )
+
+    layers = {layer for layer in files.roots if names.argocd_application(layer) in root_names}
+    generated = [
+        each for each in files.applications if text(each, "metadata", "labels", labels.PART) in layers
+    ]
+    if stuck := switch.finish(generated, wait_seconds(timeout_seconds), is_pushed=is_pushed):
+        return [*stuck, f"`{files.command('status')}` shows what these Applications wait for."]
     return []
 
 

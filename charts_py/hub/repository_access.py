@@ -43,11 +43,16 @@ class _Check:
     problem: RepositoryProblem | None = None
 
 
+def wait_seconds(timeout_seconds: int) -> int:
+    """Return how long to wait for Argo CD itself, as opposed to the workloads that it syncs."""
+    return min(max(timeout_seconds, MIN_WAIT_SECONDS), MAX_WAIT_SECONDS)
+
+
 def find_repository_problem(
     names: Sequence[str], hub: HubClient, kubectl: Kubectl, timeout_seconds: int
 ) -> RepositoryProblem | None:
     """Refresh the Applications, and return the first problem, or None if Argo CD has read every source."""
-    seconds = min(max(timeout_seconds, MIN_WAIT_SECONDS), MAX_WAIT_SECONDS)
+    seconds = wait_seconds(timeout_seconds)
     deadline = time.monotonic() + seconds
     pending = {name: _Check() for name in names}
     while True:

@@ -14,6 +14,7 @@ import yaml
 
 from charts_py.contract import labels
 from charts_py.fleet.read import read_regions
+from charts_py.hub.source_switch import find_outdated_parents
 from charts_py.resources.argocd.health import APPLICATION_KEY, REDIS_KEY
 from charts_py.resources.argocd.install import health_config_map
 from tests.fakes.region_objects import REFUSED_PULL, Team
@@ -33,6 +34,7 @@ POLICIES = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies"
 BINDING = (
     "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings/novacron-region-order-argocd.0"
 )
+CORE = f"{APPLICATIONS}/novacron-core"
 ARGOCD = ("-n", "argocd")
 
 
@@ -293,6 +295,41 @@ def change_root(hub, fleet, **source):
     (root,) = (each for each in objects if each["kind"] == "Application")
     root["spec"]["source"] |= source
     hub.kubectl.apply(objects)
+
+
+def start_sync_of_branch(hub, branch, started="2026-01-01T00:00:00Z"):
+    """Give the root of `core` a running sync, and return the Application."""
+    source = hub.request(CORE)["spec"]["source"] | {"targetRevision": branch}
+    operation = {"sync": {"source": source}}
+    state = {"operation": operation, "phase": "Running", "startedAt": started}
+    patch_application(hub, "novacron-core", {"operation": operation, "status": {"operationState": state}})
+    return hub.request(CORE)
+
+
+def test_connect_terminates_a_sync_of_the_old_branch_and_fails_while_it_has_not_ended(hub, fleet):
+    change_root(hub, fleet, targetRevision="old")
+    start_sync_of_branch(hub, "old")
+    command = ("connect", "--timeout=0", "--json", "--skip-add-on-wait")
+
+    result = json.loads(novacron_output(fleet, *command, code=1))
+    assert result["terminated"] == ["novacron-core"]
+    assert "novacron-core still syncs old of" in result["waiting"][0]
+    assert hub.request(CORE)["status"]["operationState"]["phase"] == "Terminating"
+
+    start_sync_of_branch(hub, hub.request(CORE)["spec"]["source"]["targetRevision"])
+    assert json.loads(novacron_output(fleet, *command))["terminated"] == []
+    assert hub.request(CORE)["status"]["operationState"]["phase"] == "Running"
+
+
+def test_termination_does_not_hit_a_sync_that_started_after_the_application_was_read(hub, fleet):
+    change_root(hub, fleet)
+    live = start_sync_of_branch(hub, "old")
+    (parent,) = find_outdated_parents([live], [live])
+    start_sync_of_branch(hub, "old", started="2026-01-01T00:00:01Z")
+
+    patch = ("patch", "applications.argoproj.io/novacron-core", *ARGOCD, "--type=json")
+    assert hub.kubectl.error_output(*patch, "-p", json.dumps(parent.termination_patch()))
+    assert hub.request(CORE)["status"]["operationState"]["phase"] == "Running"
 
 
 def test_connect_does_not_replace_another_fleet(hub, fleet):

@@ -96,7 +96,7 @@ def _ignore_rule(group: str, kind: str, name: str, **fields: list[str]) -> dict[
 def root_application(layer: str, argocd: ArgoCd, path: str) -> Manifest:
     """Return the root Application of a layer, which syncs the directory `path` to Argo CD's own cluster.
 
-    Administrators apply it manually and sync it by name.
+    `novacron connect` applies it, and administrators sync it by name.
     """
     spec = {
         "project": argocd.project or names.fleet_project(layer),
