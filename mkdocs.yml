@@ -58,6 +58,7 @@ nav:
           - reference/custom-objects.md
           - reference/python-api.md
           - reference/add-ons.md
+          - reference/argocd-files.md
   - Review any repository:
       - getting-started/installation.md
       - guides/rendered-manifests.md

@@ -13,7 +13,7 @@ PAGES: Final = tuple(
 )
 
 RUN_BY: Final = {
-    "-f argocd/install/": "tests/e2e/argo_scenario.py",
+    "novacron connect --context $HUB": "tests/e2e/status_scenario.py",
     "argocd app sync": "tests/e2e/argo_scenario.py",
     "argocd app get": "tests/e2e/history/team_fleets.py",
     "--field-manager=handover": "tests/e2e/history/administrator.py",

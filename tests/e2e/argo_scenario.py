@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 import yaml
 
 from charts_py.contract import names
-from tests.docs.guide_examples import example
+from tests.docs.doc_examples import examples
 from tests.e2e.argo_fleet import LAYERS, ArgoFleet, all_applications, region_applications
 from tests.e2e.region_scenario import Suite
 from tests.harness import apply, argo
@@ -148,7 +148,8 @@ def _first_push(context: HubContext) -> str:
     cluster.kubectl("delete", "crd", LATE_CRD)
     revision = context.fleet.git.push("first")
     kubectl = context.argo.kubectl
-    kubectl.shell(f"cd {context.fleet.repository.root}\n{example('-f argocd/install/')}")
+    (commands,) = examples("docs/reference/argocd-files.md", "novacron-core.yaml")
+    kubectl.shell(f"cd {context.fleet.repository.root}\n{commands}")
     settings = kubectl.get("configmap", "argocd-cm", "-n", argo.NAMESPACE)["data"]
     if not EXISTING_SETTINGS.items() <= settings.items():
         raise CheckError(f"existing settings were lost; only {sorted(settings)} are left")

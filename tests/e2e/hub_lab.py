@@ -104,7 +104,7 @@ class HubLab:
 
     def merge(self, message: str) -> None:
         novacron_output(self.fleet, "synth")
-        self.shell('git add --all; git commit -qm "$MESSAGE"; git push -qu origin main', MESSAGE=message)
+        self.shell('git add --all; git commit -qm "$MESSAGE"; git push -qu origin HEAD', MESSAGE=message)
 
     def applications(self) -> dict[str, Object]:
         return {app["metadata"]["name"]: app for app in self.hub.request(argo.APPLICATIONS)["items"]}

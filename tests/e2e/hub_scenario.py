@@ -31,6 +31,7 @@ _ENVIRONMENT: Final = "production"
 _FLEET_FILE: Final = f"fleet/{_ENVIRONMENT}.yaml"
 _UNREACHABLE: Final = "ap-south-1"
 _TEAMS: Final = ("search", "shop")
+_SHOP_ROLLOUT: Final = f"novacron-{_ENVIRONMENT}-app-shop-rollout"
 
 
 def run_hub_guides(suite: Suite, report: Report) -> None:
@@ -46,6 +47,7 @@ def run_hub_guides(suite: Suite, report: Report) -> None:
             ("moving the repository during a waiting rollout changes no workload", scenario.move),
             ("a fix rolls out without the old repository", scenario.fix),
             ("undoing the move keeps the fix and an override", scenario.undo),
+            ("changing the branch restarts only the waiting rollout, in its order", scenario.change_branch),
             ("every code block of both guides has run", scenario.check_coverage),
         ):
             report.step(f"hub guides: {name}", step, needs=previous)
@@ -112,8 +114,8 @@ class _HubGuides:
     def move(self) -> None:
         before = self._workloads()
         self._lab.follow(_MOVE, "create secret", NEW_URL=self._new_url)
-        self._switch(self._old_url, self._new_url)
-        check_contains("app-shop-rollout", self._lab.follow(_MOVE, "terminate-op"))
+        output = self._switch(self._old_url, self._new_url)
+        check_contains(f"terminated the sync of {_SHOP_ROLLOUT}, which used main of {self._old_url}", output)
 
         self._wait_for_release("search")
         self._wait_for_broken_release()
@@ -139,13 +141,33 @@ class _HubGuides:
         lab.shell("novacron status --wait")
 
         self._switch(self._new_url, self._old_url)
-        lab.follow(_MOVE, "terminate-op")
         lab.follow(_MOVE, "novacron status")
 
         source = self._application(SECOND, "search")["spec"]["source"]
         check_equal("the URL of the overridden region", self._old_url, source["repoURL"])
         check_equal("the commit of the overridden region", held, source["targetRevision"])
         check_equal("the workloads", before, self._workloads())
+
+    def change_branch(self) -> None:
+        """Follow "Choose the branch" in the Argo CD guide."""
+        lab = self._lab
+        self._set_objects("shop", deployment("shop", tag="4", schedulable=False))
+        lab.merge("Release shop 4")
+        self._wait_for_broken_release(running="3", broken="4")
+        check_equal("the terminated syncs of the current branch", [], self._terminated_by_connect())
+        before = self._workloads()
+
+        lab.shell("git switch --quiet --create trunk")
+        lab.fleet.change(_FLEET_FILE, "  mode: hub\n", "  mode: hub\n  revision: trunk\n")
+        lab.merge("Track another branch")
+        check_equal("the terminated syncs", [_SHOP_ROLLOUT], self._terminated_by_connect())
+        self._wait_for_broken_release(running="3", broken="4")
+        check_equal("the syncs that a second run terminates", [], self._terminated_by_connect())
+        check_equal("the workloads", before, self._workloads())
+
+        self._set_objects("shop", deployment("shop", tag="5"))
+        lab.merge("Release shop 5")
+        self._check_pods("shop", "5")
 
     def check_coverage(self) -> None:
         blocks = {*examples(_REBUILD, ""), *examples(_MOVE, "")}
@@ -181,7 +203,7 @@ class _HubGuides:
             lab.follow(_REBUILD, "argocd cluster add", CLUSTER=region, NAME=region)
         lab.follow(_REBUILD, "novacron connect")
 
-    def _switch(self, old_url: str, new_url: str) -> None:
+    def _switch(self, old_url: str, new_url: str) -> str:
         lab = self._lab
         lab.variables.update(OLD_URL=old_url, NEW_URL=new_url)
         lab.follow(_MOVE, "git clone")
@@ -191,7 +213,11 @@ class _HubGuides:
 
         refusal = lab.follow(_MOVE, "novacron connect", code=2)
         lab.shell(refusal.splitlines()[-1])
-        lab.follow(_MOVE, "novacron connect")
+        return lab.follow(_MOVE, "novacron connect")
+
+    def _terminated_by_connect(self) -> list[str]:
+        output = self._lab.shell("novacron connect --context $HUB --json 2> /dev/null")
+        return list(json.loads(output)["terminated"])
 
     def _set_objects(self, team: str, *objects: Object) -> None:
         path = f"fleet/manifests/{_ENVIRONMENT}/{team}/objects.yaml"
@@ -210,16 +236,16 @@ class _HubGuides:
             lambda: all(argo.is_settled(self._application(SECOND, team), head) for team in teams),
         )
 
-    def _wait_for_broken_release(self) -> None:
+    def _wait_for_broken_release(self, *, running: str = "1", broken: str = "2") -> None:
         head = self._lab.head
 
         def is_applied() -> bool:
             sync = self._application(FIRST, "shop").get("status", {}).get("sync")
             is_synced = text(sync, "status") == "Synced" and text(sync, "revision") == head
-            return is_synced and self._pod_tags(FIRST, "shop") == ["1", "2"]
+            return is_synced and self._pod_tags(FIRST, "shop") == [running, broken]
 
         self._lab.wait("the first region has the newest commit of shop", is_applied)
-        check_equal("the pods of shop in the second region", ["1"], self._pod_tags(SECOND, "shop"))
+        check_equal("the pods of shop in the second region", [running], self._pod_tags(SECOND, "shop"))
 
     def _pod_tags(self, region: str, team: str) -> list[str]:
         pods = self._lab.regions[region].request(f"/api/v1/namespaces/{team}/pods")["items"]

@@ -21,6 +21,7 @@ from tests.harness.kubectl import Object
 from tests.harness.report import Report, check_contains, check_equal
 from tests.harness.toolchain import BINARIES
 from tests.harness.wait import wait_until
+from tests.platform.bare.fleet import run_in
 from tests.repository import ROOT, Repository, git
 
 _GUIDE: Final = ROOT / "docs/guides/migrate-applications.md"
@@ -107,8 +108,7 @@ class _Migration:
         check_equal("the chart's Secret", "left in the cluster", effects.pop("Secret wiki/wiki"))
         check_equal("effects", ["taken over, unchanged"] * 6, list(effects.values()))
         self.clusters.git.push("Take the objects over")
-        commands = _guide_block("bash", "argocd/install/")
-        self.clusters.hub.kubectl.shell(f"set -e; cd {self._root}\n{commands}")
+        run_in(self._root, self.clusters.hub.kubectl, _guide_block("bash", "novacron connect"))
         self._settle("root", *self._generated_names, absent=_TEAMS)
         self._check_tracked_by(self._generated_names)
         self._check_untouched()

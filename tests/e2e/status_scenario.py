@@ -18,6 +18,7 @@ from charts_py.resources.admission import forbid_unless, match_writes, validatin
 from charts_py.resources.argocd.stuck_rollouts import FAILED_ATTEMPTS
 from tests import worker
 from tests.docs.doc_examples import examples
+from tests.docs.guide_examples import example
 from tests.e2e.history.clusters import load_argo_crds
 from tests.e2e.region_scenario import Suite
 from tests.harness import argo
@@ -27,6 +28,7 @@ from tests.harness.json_server import JsonServer
 from tests.harness.report import CheckError, Report, check_equal
 from tests.harness.toolchain import BINARIES
 from tests.harness.wait import wait_until
+from tests.platform.bare.fleet import run_in
 from tests.repository import Repository
 
 SOAK: Final = "75s"
@@ -75,12 +77,18 @@ class Lab:
         self.novacron("synth")
         return self.repository.push(name)
 
-    def wait_for(self, name: str) -> str:
-        """Run `status --wait`, check that both regions then have the release, and return the progress."""
-        result = self.novacron("status", "--wait", f"--timeout={TIMEOUT_SECONDS}")
+    def connect(self) -> str:
+        """Run the guide's commands, which also wait for the rollout, and return their output."""
+        script = f"exec 2>&1\n{example('novacron connect --context $HUB')}"
+        return run_in(self.repository.work, self.hub.kubectl, script, seconds=2 * TIMEOUT_SECONDS)
+
+    def wait_for(self, name: str) -> None:
+        self.novacron("status", "--wait", f"--timeout={TIMEOUT_SECONDS}")
+        self.check_release(name)
+
+    def check_release(self, name: str) -> None:
         for cluster in (self.second, self.hub):
             cluster.kubectl.get("configmap", name, "-n", "default")
-        return result.stderr
 
 
 def run_status(suite: Suite, report: Report) -> None:
@@ -125,9 +133,10 @@ def _start(suite: Suite, stack: ExitStack) -> Lab:
         return {}
 
     webhook = stack.enter_context(JsonServer(receive))
+    (trigger,) = examples("docs/reference/argocd-files.md", "notification.yaml")
     (script,) = examples("docs/guides/rollout-status.md", "subscriptions")
     script = script.replace("https://chat.example.com", f"http://127.0.0.1:{webhook.port}")
-    lab.hub.kubectl.shell(f"cd '{lab.repository.work}'\n{script}")
+    lab.hub.kubectl.shell(f"cd '{lab.repository.work}'\n{trigger}{script}")
     suite.supervisor.start(
         "argocd-notifications",
         [
@@ -143,12 +152,13 @@ def _start(suite: Suite, stack: ExitStack) -> Lab:
 
 
 def _check_soak(lab: Lab) -> None:
-    lab.novacron("connect")
     with ThreadPoolExecutor() as pool:
-        progress = pool.submit(lab.wait_for, "initial")
+        progress = pool.submit(lab.connect)
         # The rollout's next sync resets the count, so it must be read during the soak.
         wait_until("enough retries", lambda: _retries(lab) >= FAILED_ATTEMPTS, seconds=TIMEOUT_SECONDS)
-    _check_contains(progress.result(), f"waits for {FIRST} since", "it soaks until")
+    output = progress.result()
+    lab.check_release("initial")
+    _check_contains(output, f"waits for {FIRST} since", "it soaks until")
     check_equal("notifications", [], lab.notifications)
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 import yaml
 
 from charts_py.contract import names
+from tests.docs.doc_examples import examples
 from tests.harness.argo import cluster_secret
 from tests.harness.control_plane import ControlPlane
 from tests.harness.kubectl import Kubectl
@@ -93,10 +94,10 @@ def create_archive_secret(kubectl: Kubectl, name: str) -> None:
 
 
 def connect(platform: Platform) -> None:
-    """Register the region, and apply the root Applications."""
+    """Register the region, and apply the root Applications as a script without `connect` does."""
     kubectl = platform.kubectl
     register(platform, REGION, kubectl)
-    commands = guides.command("argocd", "apply -f argocd/novacron-dwcp.yaml")
+    (commands,) = examples("docs/reference/argocd-files.md", "novacron-core.yaml")
     in_repository = f"cd {shlex.quote(str(platform.fleet.root))}"
     kubectl.shell(f"{in_repository}\n{commands}\nkubectl apply -f argocd/novacron-app.yaml")
 

@@ -58,6 +58,8 @@ class _Fleet:
             regions.append({"name": name, "cluster": cluster, "api": api})
             regions[-1] |= {"federation": None} if has_left else {}
         defaults: Object = {"patches": {f"Deployment/{names.API}": {"spec": {"minReadySeconds": 1}}}}
+        # `connect` installs every layer, and these clusters cannot run the replica store.
+        defaults["dwcp"] = {"enabled": False}
         return merged(
             {"version": self.version, "regions": regions, "defaults": defaults},
             {"defaults": {"pods": {"env": {_VARIABLE: "on"}}}} if self.has_variable else {},
@@ -156,8 +158,7 @@ def _start(supervisor: Supervisor, stack: ExitStack) -> _Scenario:
         cluster = federation.clusters.planes[region]
         apply.apply_crds(cluster.kubectl, federation.fleet.objects(region, ["CustomResourceDefinition"]))
         start_nodes(supervisor, cluster, nodes(region, [f"{region}a"])[:2])
-    federation.shell("kubectl apply --server-side --field-manager=novacron -f argocd/install/")
-    federation.shell("kubectl apply -f argocd/novacron-core.yaml")
+    federation.shell("novacron connect --context $HUB")
     federation.sync(scenario.problems)
     return scenario
 
@@ -165,7 +166,7 @@ def _start(supervisor: Supervisor, stack: ExitStack) -> _Scenario:
 def _check_enabling(scenario: _Scenario) -> None:
     with scenario.no_pod_restarts():
         scenario.push(replace(scenario.fleet, members=MEMBERS))
-        scenario.federation.shell(guides.command(_GUIDE, "apply -f argocd/"))
+        scenario.federation.shell(guides.command(_GUIDE, "novacron connect"))
         scenario.federation.sync(scenario.problems)
     scenario.wait_for_replicas(_MIN_PODS)
 

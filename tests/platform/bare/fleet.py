@@ -11,7 +11,7 @@ from typing import Final
 
 import yaml
 
-from tests.harness.kubectl import Kubectl, Object
+from tests.harness.kubectl import TIMEOUT_SECONDS, Kubectl, Object
 from tests.harness.region_tree import read_regions
 from tests.in_process_cli import novacron_output
 from tests.repository import Repository
@@ -29,11 +29,13 @@ def merged(*excerpts: Object) -> Object:
     return result
 
 
-def run_in(directory: Path, kubectl: Kubectl, script: str) -> str:
+def run_in(directory: Path, kubectl: Kubectl, script: str, *, seconds: float = TIMEOUT_SECONDS) -> str:
     """Run a guide's commands in a directory, with kubectl and NovaCron's programs on PATH."""
     directory.mkdir(exist_ok=True)
     programs = shlex.quote(str(Path(sys.executable).parent))
-    return kubectl.shell(f"cd {shlex.quote(str(directory))}\nPATH={programs}:$PATH\n{script}")
+    return kubectl.shell(
+        f"cd {shlex.quote(str(directory))}\nPATH={programs}:$PATH\n{script}", seconds=seconds
+    )
 
 
 @dataclass(frozen=True, kw_only=True)
