@@ -1,23 +1,24 @@
 """Warnings about fleet files that are valid but risky.
 
-They cover versions that are not pinned to a build, agents that cannot authenticate each other, replica
-stores whose history a host can erase, a Prometheus without a volume or a second pod, monitoring pods that
-block drains, etcd permissions that no client in the mesh gets, `checks` for a chart that does not exist, and
-a GitLab URL that Argo CD cannot fetch. A warning about a single object is a validation rule instead, so
-that it also sees patches and the user's app.
+They cover versions that are not pinned to a build, agents that cannot authenticate each other, senders that
+open a gateway to every address, replica stores whose history a host can erase, a Prometheus without a volume
+or a second pod, monitoring pods that block drains, etcd permissions that no client in the mesh gets, `checks`
+for a chart that does not exist, and a GitLab URL that Argo CD cannot fetch. A warning about a single object
+is a validation rule instead, so that it also sees patches and the user's app.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping
 from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.clouds import LOAD_BALANCER_GUIDE
 from charts_py.contract.grouping import group_by
+from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.contract.settings.checks import CHECKS, chart_names
@@ -27,6 +28,8 @@ from charts_py.fleet.check import FleetSource
 from charts_py.fleet.merge import pinned_version, setting_path
 from charts_py.fleet.problem import Problem
 from charts_py.inputs.positions import KeyPath
+
+_ANY_ADDRESS: Final = "0.0.0.0/0"
 
 
 def unpinned_warnings(
@@ -149,6 +152,55 @@ def _may_be_public(region: Region) -> bool:
     if not region.dwcp.enabled or network.dwcp_endpoint is None or region.cloud.load_balancer_class is None:
         return False
     return network.dwcp_balancer == "private" and network.dwcp_balancer_class is None
+
+
+@frozen_record
+class _Sender:
+    """A host or region that connects to a DWCP gateway, and its place in the fleet file."""
+
+    name: str
+    setting: str
+    """The key that lists its source networks."""
+    path: KeyPath
+
+
+def open_gateway_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+    """Yield a warning for each sender without CIDRs in a file in which other senders list theirs.
+
+    Such a sender opens the gateways of its receivers to every address. A file without any CIDRs relies on
+    mutual TLS alone, which `novacron diff` reports when it adds a load balancer.
+    """
+    for file in sources:
+        receivers = [region for region in file.environment.regions if region.runtime and region.dwcp.enabled]
+        if all(
+            _ANY_ADDRESS in each.cidrs or not each.cidrs for region in receivers for each in region.senders
+        ):
+            continue
+        opened: dict[_Sender, list[str]] = {}
+        for receiver in receivers:
+            for sender in _senders_without_cidrs(file, receiver):
+                opened.setdefault(sender, []).append(receiver.name)
+        for sender, region_names in opened.items():
+            message = (
+                f"{sender.name} lists no source networks, so the DWCP gateway and its NetworkPolicy in "
+                f"{join_truncated(region_names, 3)} admit every address. Set its {sender.setting} to the "
+                f"networks from which it connects, or to [{_ANY_ADDRESS}] to accept the risk"
+            )
+            yield file.problem(sender.path, message)
+
+
+def _senders_without_cidrs(file: FleetSource, receiver: Region) -> Iterator[_Sender]:
+    peer_names = {peer.region for peer in receiver.peers}
+    for region in file.environment.regions:
+        sends = region.name in peer_names or any(vms.to == receiver.name for vms in region.vms or ())
+        if sends and not region.network.dwcp_cidrs:
+            path = ("regions", region.position, "name")
+            yield _Sender(name=f"region {region.name}", setting="network.dwcpCIDRs", path=path)
+
+    hosts_path = setting_path(file.root, receiver.position, ("store", "hosts"))
+    for position, host in enumerate(receiver.store.hosts):
+        if not host.cidrs:
+            yield _Sender(name=f"host {host.name}", setting="cidrs", path=(*hosts_path, position, "name"))
 
 
 def prometheus_volume_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:

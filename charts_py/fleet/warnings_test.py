@@ -8,6 +8,7 @@ from charts_py.fleet.warnings import (
     gitlab_url_warnings,
     monitoring_budget_warnings,
     monitoring_replica_warnings,
+    open_gateway_warnings,
     prometheus_volume_warnings,
     trust_warnings,
 )
@@ -166,3 +167,45 @@ def test_certificate_entry_is_reported_if_only_meshes_use_it(tmp_path, entry, se
         f"regions: [{{name: one}}, {{name: two, serviceMesh: {{enabled: {second_has_mesh}}}}}]\n"
     )
     assert [problem.line for problem in certificate_right_warnings(read_sources(file))] == lines
+
+
+OPEN = "network: {dwcpEndpoint: 'NAME.example:8888'}"
+LISTED = "network: {dwcpEndpoint: 'NAME.example:8888', dwcpCIDRs: [192.0.2.0/24]}"
+ANY = LISTED.replace("192.0.2.0/24", "0.0.0.0/0")
+HOSTS = "store: {hosts: [{name: kvm-1.example, cidrs: [198.51.100.0/24]},\n  {name: kvm-2.example%s}]}"
+VMS = f"{SIGNED}, vms: [{{select: {{namespace: shop}}, to: a}}]"
+
+
+@pytest.mark.parametrize(
+    ("defaults", "regions", "expected"),
+    [
+        ("", [LISTED, LISTED, OPEN], [(7, "region c", "a, b", "network.dwcpCIDRs")]),
+        ("", [LISTED, OPEN], [(6, "region b", "a", "network.dwcpCIDRs")]),
+        ("", [LISTED, VMS], [(6, "region b", "a", "network.dwcpCIDRs")]),
+        ("", [f"{LISTED}, {HOSTS % ''}", LISTED], [(6, "host kvm-2.example", "a", "cidrs")]),
+        (HOSTS % "", [LISTED, LISTED], [(4, "host kvm-2.example", "a, b", "cidrs")]),
+        (HOSTS % ", cidrs: [0.0.0.0/0]", [LISTED, LISTED], []),
+        ("", [LISTED, LISTED, ANY], []),
+        ("", [LISTED, LISTED, ""], []),
+        ("", [OPEN, OPEN], []),
+        ("", [ANY, OPEN], []),
+    ],
+)
+def test_sender_without_cidrs_is_named_with_its_line_if_others_list_theirs(
+    tmp_path: Path, defaults: str, regions: list[str], expected: list[tuple[int, str, str, str]]
+) -> None:
+    entries = [
+        f"- {{name: {name}, {settings.replace('NAME', name)}}}\n"
+        for name, settings in zip("abc", regions, strict=False)
+    ]
+    file = tmp_path / "lab.yaml"
+    file.write_text(
+        f"environment: lab\nversion: 3.0.0\ndefaults: {{{defaults}}}\nregions:\n{''.join(entries)}"
+    )
+
+    problems = open_gateway_warnings(read_sources(file))
+
+    for problem, (line, sender, receivers, setting) in zip(problems, expected, strict=True):
+        assert problem.line == line
+        assert problem.message.startswith(f"{sender} lists no source networks")
+        assert f" in {receivers} admit every address. Set its {setting} to" in problem.message

@@ -275,6 +275,7 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         # The summary shows only the first warnings, and without alerts other problems go unnoticed.
         *fleet_warnings.monitoring_replica_warnings(sources),
         *fleet_warnings.monitoring_budget_warnings(sources),
+        *fleet_warnings.open_gateway_warnings(sources),
         *empty_key_warnings(sources),
         *ignored_setting_warnings(sources),
         *fleet_warnings.certificate_right_warnings(sources),
