@@ -232,7 +232,9 @@ class FleetSettings(Additions, RegionSettings):
         "the provider's SSDs",
     )
     nodes: Nodes | None = optional(
-        "Node autoscaling and spare capacity.", "none", only_if=(conditions.CLOUD_OR_SPARE_PODS,)
+        "Node autoscaling and spare capacity. Any value, even `{}`, keeps etcd off spot nodes.",
+        "none",
+        only_if=(conditions.CLOUD_OR_SPARE_PODS,),
     )
     dashboards: Dashboards | None = optional(
         "Grafana dashboards. `{}` enables them. Requires `monitoring.prometheus`.", "disabled"

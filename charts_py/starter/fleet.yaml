@@ -18,6 +18,8 @@ defaults:
   # The provider determines the StorageClasses, which you cannot change later.
   provider: $provider
   kubernetes: "$kubernetes"
+  # On a cloud provider, this section keeps etcd off spot nodes.
+  $nodes
   api:
     minReplicas: 1
     maxReplicas: 3

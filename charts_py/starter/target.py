@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import yaml
 
-from charts_py.contract import names
+from charts_py.contract import clouds, names
 from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.third_party import MIN_ARGOCD_VERSION, NEW_FLEET_KUBERNETES
@@ -46,6 +46,7 @@ def template_values(target: Target, *, runtime: bool) -> dict[str, str]:
     return {
         "provider": target.provider,
         "kubernetes": target.kubernetes,
+        "nodes": "nodes: {}" if clouds.CLOUDS[target.provider].spot_labels else "# nodes: {}",
         "images": _images_lines(target),
         "argocd": _argocd_line(target),
         "region_settings": f"\n{lines}" if settings else "",
