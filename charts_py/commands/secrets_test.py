@@ -96,7 +96,17 @@ def test_add_on_secrets_follow_the_values_and_have_no_store_entry(root, capsys, 
     assert main(["secrets", "--json", "--root", str(root)]) == 0
     listed = json.loads(capsys.readouterr().out)
     manual = {each["name"]: each["keys"] for each in listed if each["entry"] is None}
-    assert manual == {"cloudflare-api-token": ["token"], **expected}
+    always = {"cloudflare-api-token": ["token"], "velero-repo-credentials": ["repository-password"]}
+    assert manual == always | expected
+
+
+@pytest.mark.parametrize(
+    "settings", ["backup: {enabled: false}", "existing: {Secret velero/velero-repo-credentials: Terraform}"]
+)
+def test_backup_password_is_not_listed_without_backups_or_if_it_exists(root, capsys, settings):
+    (root / "fleet/lab.yaml").write_text(ADD_ON_FLEET % settings)
+    assert main(["secrets", "--root", str(root)]) == 0
+    assert "velero-repo-credentials" not in capsys.readouterr().out
 
 
 def test_programs_without_a_secret_are_listed_with_their_permissions(root, capsys):

@@ -17,6 +17,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.scheduling import Object
 from charts_py.doctor import (
     backup_coverage,
+    backup_password,
     backup_probe,
     load_balancers,
     network_probe,
@@ -64,6 +65,8 @@ def check_cluster(root: Path, region: Region, kubectl: Kubectl, *, probe: bool) 
             pods = responses[placement.PODS_PATH]
             yield from backup_coverage.check_volumes(region, manifests, cluster, pods)
             yield from backup_coverage.check_alerts(region, manifests)
+    if region.runtime and region.backup.enabled:
+        yield backup_password.check_password(kubectl.get(backup_password.PATH))
     yield from (
         network_probe.run_probe(region, kubectl) if probe else [to_prerequisite(ProbeResult.NOT_TESTED)]
     )

@@ -63,8 +63,8 @@ def _download(recovery: Recovery, namespace: str) -> None:
     if failure := velero.run_restore(owner, restore.snapshot_restore(progress.backup, progress.id)):
         raise RestoreError(
             f"cannot download the etcd snapshot: {failure}. Check that Velero's node agent runs, and that "
-            "the Secret velero/velero-repo-credentials has the backup's Kopia password. Then run the command "
-            "again"
+            f"the Secret {names.VELERO_NAMESPACE}/{names.VELERO_PASSWORD_SECRET} has the backup's Kopia "
+            "password. Then run the command again"
         )
 
 

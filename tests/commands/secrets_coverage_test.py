@@ -74,7 +74,7 @@ def test_list_has_exactly_the_referenced_secrets_that_nothing_creates(tmp_path, 
         for each in externals(region)
         if each.kind == "Secret" and "operator" in each.owner
     }
-    referenced = set()
+    referenced = {"velero/velero-repo-credentials"}  # Velero reads this Secret by its fixed name.
     for file in (*tmp_path.glob("generated/**/*.yaml"), *tmp_path.glob("argocd/**/*.yaml")):
         for manifest in yaml.load_all(file.read_text(), yaml.CSafeLoader):
             if manifest["kind"] == "Certificate":

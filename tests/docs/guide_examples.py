@@ -24,6 +24,7 @@ RUN_BY: Final = {
     "kubectl get all -n novacron": "tests/e2e/guide_scenario.py",
     "novacroncluster/production": "tests/e2e/guide_scenario.py",
     "velero backup create try": "tests/recovery/backup_checks.py",
+    "velero-repo-credentials": "tests/platform/disaster/velero.py",
     "velero install": "tests/platform/disaster/velero.py",
     "--after cluster": "tests/recovery/scenario.py",
     "argocd cluster rm": "tests/recovery/scenario.py",

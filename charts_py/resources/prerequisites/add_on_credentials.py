@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
+from charts_py.contract import names
 from charts_py.contract.accessors import mapping, sequence, text, walk_mappings
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.grouping import group_by
@@ -25,6 +26,14 @@ _OBJECT_FIELDS: Final = ("secretKeyRef", "secretRef")
 _LIST_FIELDS: Final = ("secrets", "envFromSecrets")
 _PULL_FIELDS: Final = ("imagePullSecrets", "pullSecrets")
 """The values by which the charts refer to a Secret. Helm has only conventions for this."""
+
+_BACKUP_PASSWORD: Final = ExternalObject.secret(
+    names.VELERO_PASSWORD_SECRET,
+    "you, before the first backup; use one password in all clusters, and never change it",
+    names.VELERO_PASSWORD_KEY,
+    namespace=names.VELERO_NAMESPACE,
+)
+"""Velero reads this Secret by a fixed name, so no chart value refers to it."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -50,6 +59,8 @@ def add_on_secrets(region: Region, installed: Mapping[str, Values]) -> Iterator[
             for secret in _secrets(chart, _references(chart, values), owner):
                 if secret.identity not in existing:
                     yield secret
+    if region.runtime and region.backup.enabled and _BACKUP_PASSWORD.identity not in existing:
+        yield _BACKUP_PASSWORD
 
 
 def _secrets(chart: Chart, references: Iterable[_Reference], owner: str) -> Iterator[ExternalObject]:

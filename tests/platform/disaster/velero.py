@@ -44,8 +44,9 @@ def write_images(directory: Path) -> list[Path]:
 def install(kubectl: Kubectl, directory: Path) -> None:
     credentials = f"[default]\naws_access_key_id={S3_ACCESS_KEY}\naws_secret_access_key={S3_SECRET_KEY}\n"
     (directory / "credentials").write_text(credentials)
-    command = example("velero install").strip()
-    kubectl.shell(f"cd {shlex.quote(str(directory))}\n{command} --image {IMAGE}")
+    (directory / "backup-password").write_text("the same in all clusters\n")
+    set_password, command = example("velero-repo-credentials"), example("velero install").strip()
+    kubectl.shell(f"cd {shlex.quote(str(directory))}\n{set_password}\n{command} --image {IMAGE}")
 
 
 def back_up(kubectl: Kubectl, name: str) -> None:
