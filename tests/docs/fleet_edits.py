@@ -38,6 +38,8 @@ class Procedure:
     states: list[Fleet]
     waivers: str = ""
     """A substring of the page's block with the waivers that the procedure needs."""
+    printed_waivers: str = ""
+    """The rule whose waivers the page tells the reader to copy from the diff."""
     files: list[dict[str, str]] = field(default_factory=list)
     """The other files in `fleet/`, for each state."""
     cleans_up: bool = False
@@ -128,21 +130,23 @@ def _regions(plain: Fleet) -> dict[str, Procedure]:
     one_left = edited(federated, "[{name: eu-west-1, federation: null}]")
     return {
         "add-region": Procedure(page=page, states=[plain, two]),
-        "add-public-region": Procedure(page=page, states=[plain, public], waivers="service-exposed"),
+        "add-public-region": Procedure(page=page, states=[plain, public], printed_waivers="service-exposed"),
         "add-load-balancer": follow("guides/load-balancers", plain, "dwcpBalancerClass"),
         "private-load-balancer": Procedure(
             page="guides/load-balancers",
             states=[two, edited(two, "network: {dwcpBalancer: private}")],
-            waivers="load-balancer-replaced",
+            printed_waivers="load-balancer-replaced",
         ),
-        "rename-region": Procedure(page=page, states=[old_name, new_name], waivers="new prefix"),
+        "rename-region": Procedure(
+            page=page, states=[old_name, new_name], printed_waivers="backups-out-of-sight"
+        ),
         "move-region-and-back": Procedure(
-            page=page, states=[backed_up, moving, moved, backed_up], waivers="data-left-behind"
+            page=page, states=[backed_up, moving, moved, backed_up], printed_waivers="data-left-behind"
         ),
         "remove-region": Procedure(
             page=page,
             states=[staffed, {**staffed, "regions": [{"name": "eu-west-1"}]}],
-            waivers="access-left",
+            printed_waivers="access-left",
         ),
         "restore": Procedure(page="guides/backup-and-restore", states=[backed_up, recovering, restored]),
         "federate": Procedure(
@@ -210,7 +214,7 @@ def _features(plain: Fleet) -> dict[str, Procedure]:
         ),
         "start-order": follow("guides/vm-failover", with_host, "machines:"),
         "test-failover": follow("guides/vm-test-failover", with_host, "drillDays"),
-        "dns": follow("guides/dns", plain, "provider: route53", "healthCheck:", waivers="service-exposed"),
+        "dns": follow("guides/dns", plain, "provider: route53", "healthCheck:"),
         "etcd-permissions": follow("reference/consensus-api", plain, "rights:"),
         "hosts": follow("guides/vm-replication", plain, "dwcpEndpoint", "group: east"),
         "istio": follow("guides/istio", in_europe, "serviceMesh"),

@@ -9,7 +9,7 @@ import yaml
 from charts_py import cli
 from tests.docs.fleet_edits import procedures, shown
 from tests.docs.tutorial import WAIVER_EXPIRY
-from tests.repository import git
+from tests.repository import ROOT, git
 
 PROCEDURES = procedures()
 # The pipeline also passes --fetch, which needs the network to render the charts of the add-ons.
@@ -23,8 +23,23 @@ def waivers_of(procedure):
     return [{**waiver, "expires": WAIVER_EXPIRY} for waiver in waivers]
 
 
-def commit(root, procedure, number, capsys):
-    waivers = waivers_of(procedure) if number > 0 else []
+def printed_waivers(procedure, report):
+    """Return the report's waivers for the rule that the page names."""
+    assert f"`{procedure.printed_waivers}`" in (ROOT / f"docs/{procedure.page}.md").read_text()
+    waivers = []
+    for suggestion in report["suggested_waivers"]:
+        for waiver in yaml.safe_load(suggestion["yaml"])["waivers"]:
+            if waiver["rule"] == procedure.printed_waivers:
+                waivers.append({**waiver, "reason": "the manual says so", "expires": WAIVER_EXPIRY})
+    return waivers
+
+
+def review(capsys):
+    code = cli.main(REVIEW)
+    return code, json.loads(capsys.readouterr().out)
+
+
+def commit(root, procedure, number, waivers, capsys):
     files = {"production.yaml": json.dumps(procedure.states[number])}
     if procedure.files:
         files.update(procedure.files[number])
@@ -51,15 +66,19 @@ def test_documented_edit_passes_the_review_with_the_documented_waivers(
 ):
     monkeypatch.chdir(tmp_path)
     git(tmp_path, "init", "--quiet", "--initial-branch=main")
-    commit(tmp_path, procedure, 0, capsys)
+    commit(tmp_path, procedure, 0, [], capsys)
 
     waivers = waivers_of(procedure)
     failures = []
     reported = set()
     for number in range(1, len(procedure.states)):
-        commit(tmp_path, procedure, number, capsys)
-        code = cli.main(REVIEW)
-        report = json.loads(capsys.readouterr().out)
+        commit(tmp_path, procedure, number, waivers, capsys)
+        code, report = review(capsys)
+        if code != 0 and procedure.printed_waivers and not waivers:
+            waivers = printed_waivers(procedure, report)
+            git(tmp_path, "reset", "--quiet", "--hard", "HEAD^")
+            commit(tmp_path, procedure, number, waivers, capsys)
+            code, report = review(capsys)
         if code != 0:
             failures.append(f"pull request {number}: {report['summary']}")
             failures += [suggestion["yaml"] for suggestion in report["suggested_waivers"]]
@@ -67,4 +86,5 @@ def test_documented_edit_passes_the_review_with_the_documented_waivers(
             reported.update(risk["rule"] for risk in verdict["risks"])
 
     assert not failures, "\n".join(failures)
+    assert waivers or not procedure.printed_waivers, "the page names a needless waiver"
     assert {waiver["rule"] for waiver in waivers} <= reported, "the page shows a needless waiver"
