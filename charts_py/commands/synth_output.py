@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import asdict
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from charts_py.commands import exit_codes
 from charts_py.contract.program.wording import pluralize
 from charts_py.synth.model import Request, SynthResult
-from charts_py.validation.finding import Cause, Finding
+
+if TYPE_CHECKING:
+    from charts_py.validation.finding import Cause, Finding
 
 
 def exit_code(outcome: SynthResult) -> int:

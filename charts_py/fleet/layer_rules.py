@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from fnmatch import fnmatchcase
 from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, text, value_at
+from charts_py.contract.wildcards import matches_wildcards
 from charts_py.fleet.settings_rules import BrokenRule
 from charts_py.inputs.positions import KeyPath
 
@@ -95,7 +95,9 @@ def _patch_findings(
         path, expected = (*base, key), allowed.get(key)
         expected_type = dict if isinstance(expected, dict) else expected
         if expected_type is None:
-            reasons = [f", because {why}" for name, why in _REASONS.items() if fnmatchcase(str(key), name)]
+            reasons = [
+                f", because {why}" for name, why in _REASONS.items() if matches_wildcards(str(key), name)
+            ]
             message = f"a patch cannot set this field{''.join(reasons)}; it can set {', '.join(allowed)}"
             yield BrokenRule(path, message)
         elif key == "automated" and value is None:
@@ -110,7 +112,7 @@ def _patch_findings(
 
 def _entry_findings(value: Any, path: KeyPath) -> Iterator[BrokenRule]:
     for name in value if path[-1] in _METADATA else ():
-        if any(fnmatchcase(str(name), pattern) for pattern in _RESERVED_METADATA):
+        if any(matches_wildcards(str(name), pattern) for pattern in _RESERVED_METADATA):
             message = (
                 "a patch cannot set this key, because pruning and the rollout rely on its prefix; remove it"
             )

@@ -141,6 +141,9 @@ _SURROGATE = re.compile("[\ud800-\udfff]")
 # A string of this form needs no quotes in any position.
 _PLAIN_STRING = re.compile(r"[A-Za-z0-9/][A-Za-z0-9/._-]*")
 
+# ASCII text without a colon or `#` next to a space. It is too long for a boolean, and starts unlike a number.
+_PLAIN_TEXT = re.compile(r"(?!.*(?:: | #))(?:[A-Za-z/]|--[a-z])[ -~]{4,}[!-9;-~]")
+
 
 class NotSerializableError(Exception):
     """A value cannot be represented in JSON, and therefore not in Kubernetes.
@@ -157,6 +160,8 @@ class NotSerializableError(Exception):
 @lru_cache(maxsize=_STRING_CACHE_SIZE)
 def format_string(text: str) -> str:
     """Format a key or value on one line. Raise NotSerializableError for an unpaired surrogate."""
+    if _PLAIN_TEXT.fullmatch(text):
+        return text
     if _SURROGATE.search(text):
         raise NotSerializableError(f"{text!r} contains an unpaired surrogate, which UTF-8 cannot encode")
     quoted = _needs_quotes(text) or text[-1].isspace() or "\n" in text

@@ -88,6 +88,14 @@ def test_unambiguous_string_is_not_quoted(text: str) -> None:
     assert to_yaml({"key": text}, "h").decode() == f"# h\nkey: {text}\n"
 
 
+@given(st.sampled_from(["text", "--flag", "/path"]), st.text(" :#-,[]{}'\"&*!|>?%@`a0", min_size=2))
+def test_ascii_text_is_quoted_exactly_if_libyaml_quotes_it(start: str, rest: str) -> None:
+    manifest = {"key": f"{start}{rest}".rstrip()}
+    expected = yaml.dump(manifest, Dumper=yaml.CSafeDumper, width=-1)
+
+    assert to_yaml(manifest, "h").decode() == f"# h\n{expected}"
+
+
 KUBECTL_STYLE = """\
 # h
 kind: ConfigMap

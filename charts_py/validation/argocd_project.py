@@ -6,11 +6,11 @@ An object that its project does not allow is invisible to Argo CD: it is neither
 from __future__ import annotations
 
 from collections.abc import Mapping
-from fnmatch import fnmatchcase
 from typing import Any
 
 from charts_py.contract.accessors import mappings, text, value_at
 from charts_py.contract.manifest import ObjectId
+from charts_py.contract.wildcards import matches_wildcards
 
 
 def allows(project: Mapping[str, Any], identity: ObjectId) -> bool:
@@ -25,7 +25,7 @@ def allows(project: Mapping[str, Any], identity: ObjectId) -> bool:
 def entry_matches(entry: Mapping[str, Any], identity: ObjectId) -> bool:
     """Return whether an entry of a project's resource list, or of ignoreDifferences, matches the object."""
     return (
-        fnmatchcase(identity.group, text(entry, "group"))
-        and fnmatchcase(identity.kind, text(entry, "kind"))
-        and fnmatchcase(identity.name, text(entry, "name") or "*")
+        matches_wildcards(identity.group, text(entry, "group"))
+        and matches_wildcards(identity.kind, text(entry, "kind"))
+        and matches_wildcards(identity.name, text(entry, "name") or "*")
     )

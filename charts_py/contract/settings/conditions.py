@@ -252,8 +252,9 @@ def _configures_add_on(use: Use) -> bool:
 
 
 def _is_managed(use: Use) -> bool:
-    add_ons = to_plain_data(use.region.add_ons) or {}
-    return _configures_add_on(use) or value_at(add_ons, str(use.path[1]), "managed") is not False
+    if _configures_add_on(use):
+        return True
+    return value_at(to_plain_data(use.region.add_ons), str(use.path[1]), "managed") is not False
 
 
 MANAGED: Final = Condition(

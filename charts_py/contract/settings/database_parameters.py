@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from fnmatch import fnmatchcase
 from typing import Final
+
+from charts_py.contract.wildcards import matches_wildcards
 
 _POSTGRESQL_NAME: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_$]*(\.[A-Za-z_][A-Za-z0-9_$]*)?")
 _POSTGRESQL_FIXED: Final = """
@@ -48,4 +49,4 @@ def redis_problem(name: str) -> str | None:
 
 
 def _is_listed(name: str, patterns: str) -> bool:
-    return any(fnmatchcase(name, pattern) for pattern in patterns.split())
+    return any(matches_wildcards(name, pattern) for pattern in patterns.split())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from charts_py.contract.argocd.exclusions import exclusion
 from charts_py.contract.program.terminal import escape_line
@@ -16,7 +16,9 @@ from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.inputs.git import read_file
 from charts_py.output.file_names import identity_of_file
 from charts_py.output.write_plan import WritePlan
-from charts_py.review.fleet.takeovers import LiveKey, live_keys
+
+if TYPE_CHECKING:
+    from charts_py.review.fleet.takeovers import LiveKey
 
 _REVIEWED_KINDS: Final = (
     "BackupStorageLocation",
@@ -87,6 +89,9 @@ def _planned_contents(plans: Sequence[WritePlan]) -> dict[str, bytes | None]:
 
 def planned_objects(root: Path, plans: Sequence[WritePlan]) -> set[LiveKey]:
     """Return the objects that the generated Applications deliver after the plans are applied."""
+    # Imported here, because this loads the review, and most fleets have no hand-written Applications.
+    from charts_py.review.fleet.takeovers import live_keys
+
     paths = (f"{plan.output_dir}/{path}" for plan in plans for path in plan.desired)
     return live_keys(paths, _destinations(root, plans).after.deployed)
 

@@ -10,12 +10,12 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import zstandard
 
 from charts_py.contract import path_checks
-from charts_py.contract.accessors import text, walk_mappings
+from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.third_party import known_kubernetes
@@ -188,4 +188,14 @@ def reference(name: str) -> Schema:
 
 def _references(schema: Schema) -> set[str]:
     """Return the names of the definitions that a schema refers to directly."""
-    return {text(node, "$ref").removeprefix(_LOCAL_REF) for _, node in walk_mappings(schema)} - {""}
+    names = set()
+    pending: list[Any] = [schema]
+    while pending:
+        node = pending.pop()
+        if isinstance(node, dict):
+            pending += node.values()
+            if "$ref" in node:
+                names.add(text(node, "$ref").removeprefix(_LOCAL_REF))
+        elif isinstance(node, list):
+            pending += node
+    return names - {""}

@@ -17,7 +17,6 @@ from charts_py.contract.kinds import is_built_in, is_sops_ciphertext, is_sops_en
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.fleet.crd_files import read_crds
 from charts_py.fleet.normalize import cluster_scoped_kinds
-from charts_py.inputs.redactor import Redactor
 from charts_py.validation.finding import Finding
 from charts_py.validation.schemas import catalog, list_keys, nulls
 from charts_py.validation.schemas.catalog import Catalog
@@ -200,6 +199,9 @@ class Validator:
         """Return the errors as pairs of field and message, or an empty tuple for a valid object."""
         if self._validator.is_valid(manifest):
             return ()
+        # Imported here, because most runs have no invalid object.
+        from charts_py.inputs.redactor import Redactor
+
         redacted = Redactor().redact(manifest)
         problems = (
             (field_name(error.instance_path), _error_message(error, redacted))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from fnmatch import fnmatchcase
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract import labels, names, selectors
@@ -11,6 +10,7 @@ from charts_py.contract.accessors import entries, mapping, mappings, text, texts
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import ObjectId, qualified_kind
 from charts_py.contract.repository import GENERATED
+from charts_py.contract.wildcards import matches_wildcards
 from charts_py.inputs.credential_patterns import credential_fields
 from charts_py.validation.argocd_project import allows, entry_matches
 from charts_py.validation.checks.argocd_view import Application, ArgoView
@@ -81,7 +81,7 @@ def source_not_allowed(view: ArgoView) -> Iterator[Problem]:
         allowed = texts(project, "sourceRepos")
         for field, source in application.sources():
             repo = text(source, "repoURL")
-            if not any(fnmatchcase(repo, pattern) for pattern in allowed):
+            if not any(matches_wildcards(repo, pattern) for pattern in allowed):
                 message = (
                     f"Application {application.name}: project {application.project} allows "
                     f"{', '.join(allowed) or 'no repository'}, not {repo}. Add it to sourceRepos."
@@ -115,8 +115,8 @@ def _exact_destinations(entry: Mapping[str, Any]) -> set[tuple[str, str, str]]:
 
 
 def _destination_matches(entry: Mapping[str, Any], kind: str, cluster: str, namespace: str) -> bool:
-    is_cluster = fnmatchcase(cluster, text(entry, kind) or "\0")
-    return is_cluster and fnmatchcase(namespace, text(entry, "namespace"))
+    is_cluster = matches_wildcards(cluster, text(entry, kind) or "\0")
+    return is_cluster and matches_wildcards(namespace, text(entry, "namespace"))
 
 
 @rule("argo-kind-not-allowed", RuleSeverity.ERROR, refused=True)
@@ -215,7 +215,7 @@ def _destination_grants(
 def _repository_grants(project: Mapping[str, Any], used_urls: set[str]) -> Iterator[_Grant]:
     for field, pattern in walk(project, "sourceRepos[]"):
         if isinstance(pattern, str):
-            is_needed = any(fnmatchcase(url, pattern) for url in used_urls)
+            is_needed = any(matches_wildcards(url, pattern) for url in used_urls)
             yield _Grant(field, {"repoURL": pattern}, is_needed)
 
 
