@@ -40,7 +40,7 @@ from charts_py.synth.region_build import RegionResult
 from charts_py.synth.removals import Removals, find_removals, refuse_stranded_objects
 from charts_py.synth.session import BuildSession
 from charts_py.synth.shared_clusters import built_neighbors, with_neighbors
-from charts_py.validation.checks import synced_objects, waivers
+from charts_py.validation.checks import standbys, synced_objects, waivers
 from charts_py.validation.finding import Finding
 
 if TYPE_CHECKING:
@@ -124,6 +124,10 @@ def build_tree(
     results = session.build_regions(regions, progress)
     builds = {path: result.built for path, result in results.items()}
     findings_by_cluster = _findings_with_neighbors(regions, results, session)
+
+    for environment in environments:
+        for finding in standbys.findings(environment.regions):
+            findings_by_cluster[finding.cluster].append(finding)
 
     by_name = {environment.name: environment for environment in environments}
     written = {}

@@ -16,7 +16,7 @@ from charts_py.contract.repository import ARGOCD
 from charts_py.contract.rule_aliases import RULE_ALIASES
 from charts_py.resources.argocd import rollout
 from charts_py.resources.prerequisites.externals import externals
-from charts_py.validation.checks import patches, synced_objects, waivers
+from charts_py.validation.checks import patches, standbys, synced_objects, waivers
 from charts_py.validation.checks.argocd_view import ArgoView, Files, index_directories
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.memo import Memo
@@ -149,6 +149,7 @@ _RULES_OF_OTHER_STEPS: Final = (
     ),
     *patches.RULES,
     *synced_objects.RULES,
+    standbys.RULE,
     *waivers.RULES,
 )
 
