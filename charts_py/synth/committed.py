@@ -10,7 +10,7 @@ two commits leaves no trace. Outside a Git repository, the files on disk stand i
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import field, replace
 from pathlib import Path
 
@@ -26,6 +26,7 @@ from charts_py.resources.argocd.deployed import HUB, Deployed, combined
 from charts_py.resources.argocd.projects import Grants
 from charts_py.synth.generated_version import Version, forgotten_on_disk, read_commit, read_disk
 from charts_py.synth.grant_history import GrantHistory, read_grant_history
+from charts_py.synth.role_history import CommittedRole, read_role_history
 
 
 @frozen_record
@@ -42,6 +43,8 @@ class Committed:
     last_removed: Version | None = None
     """The parent of the last commit, with only the files that the last commit removed."""
     grants: GrantHistory = field(default_factory=GrantHistory)
+    roles: Mapping[str, Sequence[CommittedRole]] = field(default_factory=dict)
+    """The PostgreSQL roles of `add_database`, by `Region.path`."""
 
 
 @frozen_record
@@ -80,7 +83,8 @@ def read_committed(root: Path, branches: Collection[str], *, forget_removed: boo
 
     earlier = list(filter(None, (*history.merge_bases, history.grandparent)))
     grants = read_grant_history(history.parents, earlier, forgets=forgets)
-    return replace(_combine(history, forgotten), grants=grants)
+    roles = read_role_history(history.parents, earlier, forgets=forgets)
+    return replace(_combine(history, forgotten), grants=grants, roles=roles)
 
 
 def forgotten_text(committed: Committed) -> bytes:

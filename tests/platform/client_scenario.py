@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
 
 from charts_py.contract import labels, names
@@ -24,6 +26,11 @@ def run_clients(platform: Platform, report: Report) -> None:
         ("after a rotation, the team's new password works and the old one does not", _check_rotation),
     ):
         report.step(name, partial(check, kubectl), needs=connected)
+    report.step(
+        "without the call, the role cannot log in and its rows stay; with the call, the team has them again",
+        partial(_check_removal, platform),
+        needs=connected,
+    )
 
 
 def _check_team(kubectl: Kubectl) -> None:
@@ -47,22 +54,73 @@ def _check_shared(kubectl: Kubectl) -> None:
     check_contains("permission denied", client.error(database.SELECT_ROWS, in_team_database))
 
 
-def _check_label(kubectl: Kubectl) -> None:
-    client = Client(kubectl=kubectl, pod="other")
-    pod = (client.pod, "-n", TEAM_NAMESPACE)
-    url = database.shared_user_url(kubectl, "pooler")
+@contextmanager
+def _other_pod(kubectl: Kubectl, name: str) -> Iterator[Client]:
+    """Run a pod with `psql` that does not belong to the team's workload."""
+    pod = (name, "-n", TEAM_NAMESPACE)
     kubectl("run", *pod, f"--image={images.POSTGRESQL}", "--command", "--", "sleep", "infinity")
     try:
         kubectl("wait", "pod", *pod, "--for=condition=Ready", "--timeout=-1s", seconds=TIMEOUT_SECONDS)
-        check_contains("Connection refused", client.error("SELECT 1", url))
-        kubectl("label", "pod", *pod, f"{labels.USES_POSTGRESQL}=true")
-        wait_for("the labeled pod connects", lambda: not client.error("SELECT 1", url))
+        yield Client(kubectl=kubectl, pod=name)
     finally:
         kubectl("delete", "pod", *pod, "--now")
 
 
+def _admit(client: Client, url: str) -> None:
+    client.kubectl("label", "pod", client.pod, "-n", TEAM_NAMESPACE, f"{labels.USES_POSTGRESQL}=true")
+    wait_for("the labeled pod connects", lambda: not client.error("SELECT 1", url))
+
+
+def _team_url(kubectl: Kubectl) -> str:
+    return f"DATABASE_URL={decode(kubectl.get('secret', 'postgresql-app', '-n', TEAM_NAMESPACE))['uri']}"
+
+
+def _check_label(kubectl: Kubectl) -> None:
+    url = database.shared_user_url(kubectl, "pooler")
+    with _other_pod(kubectl, "other") as client:
+        check_contains("Connection refused", client.error("SELECT 1", url))
+        _admit(client, url)
+
+
 def _check_rotation(kubectl: Kubectl) -> None:
-    secret = kubectl.get("secret", "postgresql-app", "-n", TEAM_NAMESPACE)
-    old_url = f"DATABASE_URL={decode(secret)['uri']}"
+    old_url = _team_url(kubectl)
     database.rotate_team_password(kubectl)
     check_contains("authentication failed", Client.connect(kubectl).error("SELECT 1", old_url))
+
+
+def _check_removal(platform: Platform) -> None:
+    kubectl = platform.kubectl
+    row = Client.connect(kubectl).insert()
+    pooled = _team_url(kubectl)
+    direct = pooled.replace(names.POSTGRESQL_POOLER, f"{names.POSTGRESQL}-rw")
+
+    # The label keeps this pod's network access, so that only the role can refuse its connections.
+    with _other_pod(kubectl, "former") as client:
+        _admit(client, pooled)
+        check_equal("direct connection", "1", client.query("SELECT 1", direct))
+        try:
+            _remove_call(platform)
+            wait_for("the old password is refused", lambda: client.error("SELECT 1", direct))
+            check_contains("password authentication failed", client.error("SELECT 1", direct))
+            # PgBouncer's reason depends on its version.
+            check_contains("FATAL", client.error("SELECT 1", pooled))
+
+            primary = database.primary(kubectl)
+            role = f"SELECT rolcanlogin, rolpassword IS NULL FROM pg_authid WHERE rolname = '{TEAM_DATABASE}'"
+            check_equal("can log in, has no password", "f|t", database.admin_query(kubectl, primary, role))
+            check_equal("row is still stored", True, row in (database.stored_rows(kubectl, primary) or ()))
+        finally:
+            platform.fleet.write_app(with_database=True)
+            platform.push("Give the team its database again")
+
+        check_equal("the team reads its row", True, row in Client.connect(kubectl).rows())
+        check_contains("password authentication failed", client.error("SELECT 1", direct))
+
+
+def _remove_call(platform: Platform) -> None:
+    platform.fleet.write_app(with_database=False)
+    platform.push("Remove the team's database")
+    if not platform.runs_external_secrets:
+        # The real operator's Secrets are deleted with the ExternalSecrets that own them.
+        platform.kubectl("delete", "secret", "postgresql.shop.app", "-n", names.NAMESPACE)
+        platform.kubectl("delete", "secret", "postgresql-app", "-n", TEAM_NAMESPACE)

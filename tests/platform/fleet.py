@@ -70,7 +70,11 @@ class Fleet:
             settings["version"] = VERSION
             settings["argocd"]["repoURL"] = git(self.root, "remote", "get-url", "origin").strip()
             settings["defaults"].update(guides.settings("certificates", "cert-manager")["defaults"])
-        statements = guides.snippet("postgresql", "python", "add_database(web)") + "return app\n"
+        self.write_app(with_database=True)
+
+    def write_app(self, *, with_database: bool) -> None:
+        call = guides.snippet("postgresql", "python", "add_database(web)") if with_database else ""
+        statements = f"{call}return app\n"
         (self.root / "fleet" / "app" / "main.py").write_text(_APP + textwrap.indent(statements, "    "))
 
     @contextmanager

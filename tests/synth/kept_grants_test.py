@@ -40,6 +40,13 @@ def without(files, text):
     return remaining
 
 
+def has_only_disabled_role(fleet, region="one"):
+    objects = map(yaml.safe_load, fleet.grants(region).values())
+    return [(each["kind"], each.get("spec", {}).get("login")) for each in objects] == [
+        ("DatabaseRole", False)
+    ]
+
+
 def test_removed_access_is_unchanged_until_it_is_forgotten(fleet):
     before = fleet.grants()
     assert {name.partition(".")[0] for name in before} == {
@@ -57,10 +64,13 @@ def test_removed_access_is_unchanged_until_it_is_forgotten(fleet):
     assert not access(fleet)
 
     fleet.commit("--forget-removed")
-    assert not list(fleet.root.glob("generated/*/*/core/app"))
+    assert has_only_disabled_role(fleet)
     assert USER in access(fleet)["access-revoked"]
     assert fleet.effects()["ExternalSecret.external-secrets.io novacron/redis.shop.app"][0] == "pruned"
     novacron_output(fleet, "synth", "--check")
+
+    fleet.commit("--forget-removed")
+    assert not list(fleet.root.glob("generated/*/*/core/app"))
 
 
 def test_documented_patch_revokes_one_user_and_its_removal_restores_nothing(fleet):
@@ -142,7 +152,8 @@ def test_overridden_and_held_regions_keep_access_until_the_override_is_gone(flee
     assert fleet.grants("one") == fleet.grants("two") == before
 
     fleet.commit("--forget-removed")
-    assert fleet.grants("one") == fleet.grants("two") == {}
+    assert has_only_disabled_role(fleet, "one")
+    assert has_only_disabled_role(fleet, "two")
 
 
 def test_forgetting_keeps_access_whose_removal_is_not_merged(fleet):
@@ -163,7 +174,7 @@ def test_older_branch_does_not_restore_forgotten_access(fleet):
     git(fleet.root, "merge", "--quiet", "--no-ff", "--no-commit", "main")
     fleet.commit()
     fleet.commit()
-    assert not fleet.grants()
+    assert has_only_disabled_role(fleet)
 
 
 def test_rollback_after_a_revocation_passes_with_a_warning_and_restores_nothing(fleet):
@@ -194,7 +205,8 @@ def test_diff_says_that_an_override_of_core_delays_or_undoes_a_revocation(fleet)
 
 def test_upgrade_does_not_restore_access_that_was_removed_without_a_record(fleet):
     git(fleet.root, "rm", "--quiet", RECORD)
-    git(fleet.root, "commit", "--quiet", "--message=As 3.6.0 wrote it")
+    fleet.write("generated/.minimum-novacron-version", "3.6.0\n")
+    git(fleet.root, "commit", "--quiet", "--all", "--message=As 3.6.0 wrote it")
     fleet.declare()
     git(fleet.root, "rm", "--quiet", "-r", "generated/lab/one/core/app")
     git(fleet.root, "commit", "--quiet", "--all", "--message=As 3.6.0 removed it")

@@ -6,8 +6,11 @@ from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.access import ports
-from charts_py.contract.manifest import Manifest
-from charts_py.resources.credentials.accounts import Account, credential_object, credentials
+from charts_py.contract.accessors import mapping, text
+from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.resources.credentials.accounts import COMPONENT, Account, credential_object, credentials
+
+ROLE_KIND: Final = "DatabaseRole.postgresql.cnpg.io"
 
 _RESERVED_PREFIXES: Final = ("pg_", "cnpg_", "streaming_")
 """PostgreSQL and CloudNativePG have roles with these prefixes."""
@@ -45,6 +48,27 @@ def manifests(account: Account) -> list[Manifest]:
         _in_cluster("DatabaseRole", account, role),
         _in_cluster("Database", account, {"owner": user, "databaseReclaimPolicy": "retain"}),
     ]
+
+
+def is_retained_role(manifest: Manifest) -> bool:
+    """Return whether a DatabaseRole belongs to an account, and its deletion would leave the role."""
+    identity = ObjectId.of(manifest)
+    service, _, account = identity.name.partition(".")
+    return (
+        (identity.namespace, service) == (names.NAMESPACE, "postgresql")
+        and text(manifest, "metadata", "labels", "app.kubernetes.io/component") == COMPONENT
+        and text(manifest, "spec", "cluster", "name") == names.POSTGRESQL
+        and text(manifest, "spec", "name") == account.replace(".", "_")
+        and text(manifest, "spec", "databaseRoleReclaimPolicy") != "delete"
+    )
+
+
+def disabled_role(role: Manifest) -> Manifest:
+    """Return a DatabaseRole without its login and password. CloudNativePG would reset omitted attributes."""
+    # The CRD rejects both fields for such a role.
+    omitted = ("passwordSecret", "clientCertificate")
+    spec = {key: value for key, value in mapping(role, "spec").items() if key not in omitted}
+    return {**role, "spec": {**spec, "login": False, "disablePassword": True}}
 
 
 def _in_cluster(kind: str, account: Account, fields: dict[str, Any]) -> Manifest:
