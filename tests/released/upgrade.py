@@ -71,9 +71,12 @@ class Upgrade:
 
 def run_upgrade(archive, directory):
     repository = Repository(root=unpack(archive, directory))
-    git(repository.root, "init")
-    git(repository.root, "add", ".")
-    git(repository.root, "commit", "-m", "Synthesize with the earlier release")
+    if (repository.root / ".git").is_dir():
+        git(repository.root, "reset")  # the archive has the history, but no index
+    else:
+        git(repository.root, "init")
+        git(repository.root, "add", ".")
+        git(repository.root, "commit", "-m", "Synthesize with the earlier release")
     before = repository.generated_files()
     synth = repository.novacron("synth")
     assert synth.returncode == 0, synth.stdout + synth.stderr
