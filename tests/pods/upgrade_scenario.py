@@ -6,6 +6,7 @@ The earlier release's generator, images and `dwcp` create the repository, the po
 from __future__ import annotations
 
 import json
+import os
 import re
 import urllib.request
 from dataclasses import dataclass, field
@@ -20,7 +21,7 @@ from tests.harness.argo import start_argo
 from tests.harness.crds import CrdSet
 from tests.harness.kubectl import CommandError, run
 from tests.harness.report import Report, check_equal
-from tests.harness.toolchain import CHECKOUT
+from tests.harness.toolchain import BINARIES, CHECKOUT
 from tests.harness.wait import wait_until
 from tests.pods import consensus
 from tests.pods.delivery import DeployedRegion, deploy
@@ -87,10 +88,11 @@ def _deploy_previous(cluster: Cluster, crds: CrdSet, report: Report, previous: P
     region = DeployedRegion(cluster=cluster, fleet=fleet, argo=argo, log=report.log)
     run([_program(previous, "novacron"), "synth", "--root", fleet.repository.root])
     deploy(region, fleet.git.push("Describe our region"), load_balancer=True)
-    cluster.kubectl.apply([_HOST_POLICY])
+    (version,) = re.findall(r"^version: (\S+)", (fleet.repository.root / FILE).read_text(), re.MULTILINE)
+    if version == "3.0.0":
+        cluster.kubectl.apply([_HOST_POLICY])
     consensus.wait_for_voters(region)
     consensus.put(region, "before-upgrade", b"stored")
-    (version,) = re.findall(r"^version: (\S+)", (fleet.repository.root / FILE).read_text(), re.MULTILINE)
     upgrade = Upgrade(
         region=region, previous=previous, previous_version=version, token=create_token(region, Role.ADMIN)
     )
@@ -152,10 +154,12 @@ def _upgrade(upgrade: Upgrade) -> str:
     check_equal(f"exit code of novacron diff: {diff.stderr}", 0, diff.returncode)
     with consensus.write_load(region):
         revision = fleet.git.push(f"Upgrade to {VERSION}")
-        region.kubectl("apply", "--server-side", "--field-manager=novacron", "-f", fleet.argocd_settings)
+        path = f"{BINARIES}{os.pathsep}{os.environ['PATH']}"
+        connect = fleet.repository.novacron("connect", **region.kubectl.environment, PATH=path)
+        check_equal(f"exit code of novacron connect: {connect.stdout}{connect.stderr}", 0, connect.returncode)
         region.wait_for_revision(revision, seconds=TIMEOUT_SECONDS)
         wait_for_version(region, VERSION)
-    region.kubectl("delete", "networkpolicy", "allow-hosts", "-n", names.NAMESPACE)
+    region.kubectl("delete", "networkpolicy", "allow-hosts", "-n", names.NAMESPACE, "--ignore-not-found")
     return revision
 
 

@@ -196,7 +196,7 @@ SCENARIOS = [
     scenario(
         "older-upgrades",
         "history.upgrade_scenario:run_older_upgrades",
-        seconds=1380,
+        seconds=1710,
         covers=[*ARGOCD, *REMOVALS, "charts_py/commands/leftovers.py"],
     ),
     scenario(

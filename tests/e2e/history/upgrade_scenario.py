@@ -26,7 +26,14 @@ RELEASE_3_2: Final = "709c6304"
 RELEASE_3_3: Final = "d1bf0da9"
 RELEASE_3_4: Final = "4319e97c"
 RELEASE_3_5: Final = "847cab96"
-_VERSIONS: Final = {RELEASE_3_2: "3.2.0", RELEASE_3_3: "3.3.0", RELEASE_3_4: "3.4.0", RELEASE_3_5: "3.5.0"}
+RELEASE_3_6: Final = "f55ceb4c"
+_VERSIONS: Final = {
+    RELEASE_3_2: "3.2.0",
+    RELEASE_3_3: "3.3.0",
+    RELEASE_3_4: "3.4.0",
+    RELEASE_3_5: "3.5.0",
+    RELEASE_3_6: "3.6.0",
+}
 
 _WITH_RUNTIME: Final = Setup()
 _WITHOUT_RUNTIME: Final = Setup(runtime=False, changes_regions=True)
@@ -71,12 +78,12 @@ class LiveObject(NamedTuple):
 
 def run_upgrade(suite: Suite, report: Report) -> None:
     report.simulated.update(SIMULATED)
-    _run_unchanged(suite, report, "upgrade-teams", [RELEASE_3_5])
+    _run_unchanged(suite, report, "upgrade-teams", [RELEASE_3_6])
 
 
 def run_older_upgrades(suite: Suite, report: Report) -> None:
     report.simulated.update(SIMULATED)
-    _run_unchanged(suite, report, "older-upgrade-teams", [RELEASE_3_4, RELEASE_3_3, RELEASE_3_2])
+    _run_unchanged(suite, report, "older-upgrade-teams", [RELEASE_3_5, RELEASE_3_4, RELEASE_3_3, RELEASE_3_2])
     _run_from_3_1(suite, report)
 
 
@@ -104,7 +111,7 @@ def _run_team_layouts(testbed: Testbed, report: Report, release: str) -> None:
     check("separate Applications in two regions", replace(separate, regions=(EAST, WEST)))
     check("shared Applications in two regions", replace(shared, regions=(EAST, WEST)))
     # Earlier releases require the installation before the merge.
-    if release in (RELEASE_3_4, RELEASE_3_5):
+    if release in (RELEASE_3_4, RELEASE_3_5, RELEASE_3_6):
         version = _VERSIONS[release]
         report.step(
             f"upgrade: from {version}, with argocd/install/ applied after the merge, nothing is deleted",
