@@ -48,10 +48,11 @@ def load_average() -> float:
     return os.getloadavg()[0]
 
 
-def environment() -> Mapping[str, str]:
-    """Return the environment for NovaCron's processes: this checkout's code, with bytecode caching on."""
+def environment(source: Path = CHECKOUT) -> Mapping[str, str]:
+    """Return the environment for NovaCron's processes: the code in `source`, with bytecode caching on."""
     inherited = {key: value for key, value in os.environ.items() if key != "PYTHONDONTWRITEBYTECODE"}
-    return {**inherited, "PYTHONPATH": os.fspath(CHECKOUT)}
+    # `python -m` would otherwise prefer the code in the working directory.
+    return {**inherited, "PYTHONPATH": os.fspath(source), "PYTHONSAFEPATH": "1"}
 
 
 def processor() -> str:

@@ -110,11 +110,7 @@ def _commit_and_change(root: Path, change: Callable[[Path], None]) -> int:
     """Commit the generated manifests, change the fleet and generate them again. Return their number."""
     progress(f"generating the manifests in {root}")
     run_command(*fleet.command(root), environment=environment())
-    (root / ".gitignore").write_text("/.novacron/\n")
-    git = ("git", "-C", str(root), "-c", "user.name=bench", "-c", "user.email=bench@localhost")
-    # Git would otherwise pack the objects in the background, during the measurements.
-    for args in ("init --quiet --initial-branch=main", "add --all", "-c gc.auto=0 commit --quiet -m before"):
-        run_command(*git, *args.split())
+    fleet.commit(root)
     _concatenate_manifests(root, root.parent / "old.yaml")
     change(root / "fleet/production.yaml")
     run_command(*fleet.command(root), environment=environment())
@@ -131,7 +127,7 @@ def _commands(root: Path) -> dict[str, list[str]]:
     files = [str(root.parent / name) for name in ("old.yaml", "new.yaml")]
     return {
         GIT: ["git", "-C", str(root), "diff", "--stat"],
-        NOVACRON: [sys.executable, "-m", "charts_py.cli", "diff", "HEAD", "--root", str(root)],
+        NOVACRON: fleet.diff_command(root),
         # Regions have objects of the same name, so dyff must pair the documents by position.
         DYFF: [str(BINARIES / "dyff"), "between", "--detect-kubernetes=false", *files],
     }

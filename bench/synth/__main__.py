@@ -13,7 +13,7 @@ from typing import Final
 
 from bench.cli import Benchmark
 from bench.measure import progress, run_command
-from bench.synth import comparison, fleet, growth, watch
+from bench.synth import against_release, comparison, fleet, growth, watch
 from bench.synth.alternatives import install_cdk8s
 from bench.synth.comparison import EXAMPLE_REGIONS, LARGE_REGIONS
 from bench.synth.headlines import Headlines
@@ -28,6 +28,7 @@ _TITLES: Final = {
     **{str(regions): comparison.title(regions) for regions in _SIZES},
     "objects": growth.USER_OBJECTS,
     "per-cluster": growth.PER_CLUSTER,
+    "release": against_release.TITLE,
 }
 """The section of each part, by the name that `--part` takes."""
 
@@ -39,7 +40,9 @@ def _parts(options: argparse.Namespace) -> dict[str, _Part]:
     for regions in _SIZES[:1] if options.quick else _SIZES:
         parts[str(regions)] = partial(comparison.measure, regions=regions, limit_s=options.limit)
     parts["objects"] = partial(growth.measure_user_objects, count=40 if options.quick else 5000)
-    parts["per-cluster"] = partial(growth.measure_per_cluster, regions=2 if options.quick else LARGE_REGIONS)
+    large = 2 if options.quick else LARGE_REGIONS
+    parts["per-cluster"] = partial(growth.measure_per_cluster, regions=large)
+    parts["release"] = partial(against_release.measure, large_regions=large)
     return {name: part for name, part in parts.items() if name in (options.part or parts)}
 
 

@@ -11,17 +11,18 @@ from typing import Any, Final
 
 import yaml
 
+from bench.measure import run_command
 from tests.harness.toolchain import CHECKOUT
 
 FILE: Final = "fleet/production.yaml"
 
 
-def write_fleet(regions: int | None, target: Path) -> None:
-    """Write the example fleet to `target`, either unchanged or scaled to `regions` regions.
+def write_fleet(regions: int | None, target: Path, source: Path = CHECKOUT) -> None:
+    """Write the example fleet of `source` to `target`, either unchanged or scaled to `regions` regions.
 
     Scaling repeats the original regions. Each repetition gets unique names, hosts and buckets.
     """
-    text = (CHECKOUT / FILE).read_text()
+    text = (source / FILE).read_text()
     if regions is not None:
         fleet = yaml.safe_load(text)
         originals = fleet["regions"]
@@ -54,20 +55,33 @@ def _renamed(region: dict[str, Any], regions: list[dict[str, Any]], number: int)
     return {"secrets": {"aws": {"region": region["name"]}}, **json.loads(text)}
 
 
-def make_checkout(root: Path) -> None:
+def make_checkout(root: Path, source: Path = CHECKOUT) -> None:
     """Create a directory with everything that `novacron synth` needs except the fleet file."""
     (root / "fleet").mkdir(parents=True)
-    shutil.copytree(CHECKOUT / "schemas", root / "schemas")
+    shutil.copytree(source / "schemas", root / "schemas")
 
 
-def add_app(root: Path) -> None:
+def add_app(root: Path, source: Path = CHECKOUT) -> None:
     """Add the example app: a patch, a cdk8s-plus workload, `allow_from` and a local Helm chart."""
-    example = CHECKOUT / "examples/fleet_app/fleet/app"
+    example = source / "examples/fleet_app/fleet/app"
     shutil.copytree(example, root / "fleet/app", ignore=shutil.ignore_patterns("__pycache__"))
 
 
 def command(root: Path) -> list[str]:
     return [sys.executable, "-m", "charts_py.cli", "synth", "--root", str(root)]
+
+
+def diff_command(root: Path) -> list[str]:
+    return [sys.executable, "-m", "charts_py.cli", "diff", "HEAD", "--root", str(root)]
+
+
+def commit(root: Path) -> None:
+    """Make `root` a Git repository with one commit."""
+    (root / ".gitignore").write_text("/.novacron/\n")
+    git = ("git", "-C", str(root), "-c", "user.name=bench", "-c", "user.email=bench@localhost")
+    # Git would otherwise pack the objects in the background, during the measurements.
+    for args in ("init --quiet --initial-branch=main", "add --all", "-c gc.auto=0 commit --quiet -m before"):
+        run_command(*git, *args.split())
 
 
 def remove_output(root: Path) -> None:

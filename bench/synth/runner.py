@@ -13,7 +13,7 @@ from bench.measure import MeasureError, Run, measure, run_interleaved
 from bench.synth import fleet
 from bench.system_info import environment
 from bench.table import markdown, spread
-from tests.harness.toolchain import BINARIES
+from tests.harness.toolchain import BINARIES, CHECKOUT
 
 Results = Mapping[str, Sequence[Run]]
 """The runs of each case, by its name."""
@@ -27,10 +27,16 @@ class Runner:
     directory: Path
     """Holds the output of the last command."""
     runs: int
+    source: Path = CHECKOUT
+    """The source tree of the version of NovaCron that runs."""
+
+    @property
+    def output(self) -> Path:
+        return self.directory / "output"
 
     def run(self, command: Sequence[str], limit_s: float = _MAX_SECONDS) -> Run:
-        variables = {**environment(), "PATH": f"{BINARIES}{os.pathsep}{os.environ['PATH']}"}
-        return measure(command, output=self.directory / "output", limit_s=limit_s, environment=variables)
+        variables = {**environment(self.source), "PATH": f"{BINARIES}{os.pathsep}{os.environ['PATH']}"}
+        return measure(command, output=self.output, limit_s=limit_s, environment=variables)
 
     def checkout(self, root: Path, regions: int | None) -> Checkout:
         """Create a fleet repository with the example fleet, scaled to `regions` unless that is None."""
@@ -57,6 +63,9 @@ class Checkout:
         if run.timed_out:
             raise MeasureError(f"synth did not finish within {_MAX_SECONDS:.0f} s in {self.root}")
         return run
+
+    def diff(self) -> Run:
+        return self.runner.run(fleet.diff_command(self.root))
 
     def synth_from_empty(self) -> Run:
         fleet.remove_output(self.root)

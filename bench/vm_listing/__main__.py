@@ -16,7 +16,8 @@ from typing import Any, Final
 
 from bench import report_file
 from bench.cli import Benchmark, positive_int
-from bench.measure import MeasureError, progress, run_command
+from bench.measure import MeasureError, progress
+from bench.release import RELEASE, export_release
 from bench.system_info import RunInfo
 from bench.table import markdown, spread
 from bench.verdict import Verdict, print_verdicts, require_reached
@@ -31,7 +32,6 @@ _VMS: Final = 200
 _COMPARED_VMS: Final = 20
 """Release 3.6.0 needs minutes to list more after a restart."""
 
-_RELEASE, _RELEASE_COMMIT = "3.6.0", "f55ceb4c"
 _LIMIT_SECONDS: Final = 1.0
 _POLL_SECONDS: Final = 5.0
 """The web UI polls at this interval."""
@@ -183,14 +183,9 @@ def _render(results: Sequence[_Result], run_info: RunInfo) -> str:
 def _measure(options: argparse.Namespace) -> Iterator[str]:
     run_info, results = RunInfo(), []
     with Supervisor() as supervisor:
-        release, archive = supervisor.directory / "release", supervisor.directory / "release.tar"
-        release.mkdir()
-        run_command(
-            "git", "-C", CHECKOUT, "archive", "-o", archive, _RELEASE_COMMIT, "charts_py", "dwcp_runtime"
-        )
-        run_command("tar", "-xf", archive, "-C", release)
+        release = export_release(supervisor.directory)
         for label, source, vm_count in (
-            (_RELEASE, release, _COMPARED_VMS),
+            (RELEASE, release, _COMPARED_VMS),
             ("this version", CHECKOUT, _COMPARED_VMS),
             ("this version", CHECKOUT, options.vms),
         ):
