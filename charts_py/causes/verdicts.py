@@ -130,6 +130,12 @@ class Sources:
     def fleet_file(self, environment: str) -> RawFleetFile | None:
         return self._fleet(environment).new
 
+    def old_settings(self, environment: str) -> Mapping[str, Any]:
+        return self._fleet(environment).old_settings
+
+    def new_settings(self, environment: str) -> Mapping[str, Any]:
+        return self._fleet(environment).new_settings
+
     def changed_fleet_files(self) -> list[FleetVersions]:
         return [self._fleet(environment) for environment in self._changed_environments]
 

@@ -70,7 +70,9 @@ def build_report(
     manifests = review_generated(root, base, files, destinations, sources, takeovers=takeovers)
 
     generated = _with_chart_objects(root, files, manifests.verdicts, sources, fetch=fetch)
-    verdicts = with_upgrade_risks(generated.verdicts, root, base, comparison.paths)
+    verdicts = with_upgrade_risks(
+        generated.verdicts, root, comparison.paths, old=sources.old_settings, new=sources.new_settings
+    )
     verdicts = _with_missing_image_entries(root, verdicts)
     edited = {file.path for file in files if file.path.startswith(f"{GENERATED}/")}
     images = review_new_images(root, base, verdicts, edited, destinations.after.deployed)

@@ -6,10 +6,11 @@ import json
 import posixpath
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final, Literal
 
 from charts_py.contract.accessors import text
+from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.setting import setting
 from charts_py.inputs.kustomizations import FILE_NAMES
 from charts_py.renderers.errors import NotRenderedError
@@ -21,7 +22,7 @@ Renderer = Literal["kustomize", "helm"]
 _PATH_SEPARATOR: Final = re.compile(r"""(?:\\.|[\s"'=,;])+""")
 
 
-@dataclass(frozen=True, kw_only=True)
+@frozen_record
 class PluginSettings:
     """A config management plugin that only runs kustomize or Helm."""
 

@@ -27,7 +27,6 @@ from charts_py.renderers.objects import Rendering
 from charts_py.renderers.parallel import Once
 from charts_py.renderers.repository import NO_FILES, Repository
 from charts_py.renderers.source import Request
-from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from charts_py.review.fleet.chart_changes import ChartChange, chart_changes, chart_of, region_of
 from charts_py.review.fleet.region_charts import RegionCharts
 from charts_py.review.model import Effect, NotEvaluated, ObjectReview, Removal, Report, Verdict
@@ -36,10 +35,8 @@ from charts_py.review.review import VersionPairs, judge_objects
 from charts_py.review.rotations import rotated_fields, with_previous_values
 from charts_py.review.unused_inputs.check import UnusedInputs, find_unused_inputs
 from charts_py.review.unused_inputs.model import SourceChange, SourceVersion
-from charts_py.validation.schemas.served_apis import kind_apis
+from charts_py.validation.schemas.served_apis import ADD_ON_PROJECTS, kind_apis
 
-ADD_ON_PROJECTS: Final = [add_on.project for add_on in ADD_ONS if add_on.project and add_on.charts]
-"""Charts are rendered as if the cluster served the APIs of all these add-ons."""
 _FETCH_ADVICE: Final = "To include them, run novacron diff --fetch."
 
 

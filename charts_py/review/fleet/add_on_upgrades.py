@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -14,13 +13,15 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.fleet.raw_file import kubernetes_version
-from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.generated_files.argocd_files import argocd_objects, is_argocd_file
 from charts_py.generated_files.destination_files import read_argocd_files
-from charts_py.inputs.git import file_at, read_file
+from charts_py.inputs.git import read_file
 from charts_py.resources.prerequisites.upgrade_rules import UPGRADE_RULES, MinorRelease
 from charts_py.review.fleet.chart_changes import RegionName, region_of
 from charts_py.review.model import Effect, Risk, Verdict
+
+FleetReader = Callable[[str], Mapping[str, Any]]
+"""Returns the content of an environment's fleet file, as it was written."""
 
 
 class _Versions(NamedTuple):
@@ -34,10 +35,15 @@ class _Versions(NamedTuple):
 
 
 def with_upgrade_risks(
-    verdicts: Sequence[Verdict], root: Path, base: str, changed_paths: Sequence[str]
+    verdicts: Sequence[Verdict],
+    root: Path,
+    changed_paths: Sequence[str],
+    *,
+    old: FleetReader,
+    new: FleetReader,
 ) -> list[Verdict]:
     """Add the risks to the add-ons' Applications, and attribute an upgrade to the region that it affects."""
-    kubernetes = _KubernetesVersions(root, base)
+    kubernetes = _KubernetesVersions(root, old, new)
     result = [_checked(verdict, kubernetes) for verdict in verdicts]
 
     # A new Kubernetes version changes no Application.
@@ -50,30 +56,24 @@ def with_upgrade_risks(
     return result
 
 
-class _KubernetesVersions:
+class _KubernetesVersions(NamedTuple):
     """The versions that the fleet files give their regions, before and after the change."""
 
-    def __init__(self, root: Path, base: str) -> None:
-        self._root = root
-        self._old = cache(lambda path: _parse(file_at(root, base, path)))
-        self._new = cache(lambda path: _parse(read_file(root / path)))
+    root: Path
+    old: FleetReader
+    new: FleetReader
 
     def of(self, name: RegionName) -> _Versions:
-        path = f"fleet/{name.environment}.yaml"
-        return _Versions(
-            kubernetes_version(self._old(path), name.region), kubernetes_version(self._new(path), name.region)
-        )
+        old, new = self.old(name.environment), self.new(name.environment)
+        return _Versions(kubernetes_version(old, name.region), kubernetes_version(new, name.region))
 
     def change_in(self, path: str) -> bool:
         """Return whether `path` is a fleet file with add-ons, and one of its regions changes its version."""
-        if path.rpartition("/")[0] != "fleet" or b"addOns" not in (read_file(self._root / path) or b""):
+        if path.rpartition("/")[0] != "fleet" or b"addOns" not in (read_file(self.root / path) or b""):
             return False
-        regions = mappings(self._new(path), "regions")
-        return any(self.of(RegionName(Path(path).stem, text(each, "name"))).differ for each in regions)
-
-
-def _parse(content: bytes | None) -> Mapping[str, Any]:
-    return read_yaml(content or b"", "").mapping
+        environment = Path(path).stem
+        regions = mappings(self.new(environment), "regions")
+        return any(self.of(RegionName(environment, text(each, "name"))).differ for each in regions)
 
 
 def _add_on_applications(root: Path) -> Iterator[Verdict]:

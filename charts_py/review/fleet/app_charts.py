@@ -21,10 +21,9 @@ from charts_py.renderers.errors import NotRenderedError
 from charts_py.renderers.repository import Repository
 from charts_py.renderers.source import Request
 from charts_py.renderers.tree import working_tree
-from charts_py.review.fleet.add_on_charts import ADD_ON_PROJECTS
 from charts_py.review.unused_inputs.check import find_unused_inputs
 from charts_py.review.unused_inputs.model import SourceChange, SourceVersion
-from charts_py.validation.schemas.served_apis import kind_apis
+from charts_py.validation.schemas.served_apis import ADD_ON_PROJECTS, kind_apis
 
 _UNSUPPORTED_FLAGS: Final = ("--set", "--post-renderer", "--username")
 

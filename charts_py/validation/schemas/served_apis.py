@@ -15,6 +15,9 @@ from charts_py.validation.schemas import bundled
 from charts_py.validation.schemas.catalog import CoreSchemas
 from charts_py.validation.schemas.releases import read_lock
 
+ADD_ON_PROJECTS: Final = [add_on.project for add_on in ADD_ONS if add_on.project and add_on.charts]
+"""Charts are rendered as if the cluster served the APIs of all these add-ons."""
+
 _STABLE_KIND: Final = re.compile(r"(\S+/)?v\d+ \S+")
 """Kubernetes disables alpha and new beta APIs by default."""
 _API_PATH: Final = re.compile(r"/apis/([^/]+/[^/]+)")
