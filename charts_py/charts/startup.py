@@ -27,6 +27,10 @@ def starting_cdk8s() -> Iterator[Callable[[], None]]:
     nodejs.check()
     # Leaving the block waits for the import. An earlier exit would leave jsii's files and a traceback behind.
     with ThreadPoolExecutor(max_workers=1, thread_name_prefix="cdk8s") as worker:
+        # Node starts only after jsii is imported, which would take twice as long beside the caller's imports.
+        # If this import fails, so does the next one.
+        worker.submit(importlib.import_module, "jsii").exception()
+
         # Import only cdk8s itself. If both threads imported the same package, such as msgspec, Python could
         # resolve the deadlock on its import locks by raising KeyError.
         started = worker.submit(importlib.import_module, "charts_py.charts._jsii")
