@@ -1,4 +1,4 @@
-"""Declare a frozen, keyword-only dataclass in half the time.
+"""Declare a frozen, keyword-only dataclass that is faster to create.
 
 `@dataclass` writes and compiles the source of six methods for each class. With more than 200 classes, that is
 a third of the time that `novacron synth` and `novacron diff` spend on imports. Records share three of them.

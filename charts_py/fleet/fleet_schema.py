@@ -11,6 +11,8 @@ import re
 from functools import cache
 from typing import Any
 
+import msgspec
+
 from charts_py.contract.repository import APP_VALUES
 from charts_py.contract.schema.json_schema import json_schema
 from charts_py.contract.schema.validator import is_valid
@@ -62,7 +64,8 @@ def fleet_schema_text(values: dict[str, Any] | None = None) -> str:
         schema["$defs"] = {name: _without_required(entry) for name, entry in values["$defs"].items()}
         for settings in (schema["properties"]["defaults"], schema["properties"]["regions"]["items"]):
             settings["properties"][APP_VALUES] = {"$ref": values["$ref"]}
-    return json.dumps(schema, indent=2, ensure_ascii=False, default=str) + "\n"
+    # With `indent`, `json.dumps` takes several times as long.
+    return msgspec.json.format(json.dumps(schema, ensure_ascii=False, default=str), indent=2) + "\n"
 
 
 def _allow_unquoted_numbers(schema: dict[str, Any]) -> dict[str, Any]:

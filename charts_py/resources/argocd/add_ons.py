@@ -362,8 +362,10 @@ def _without_nulls(values: Mapping[str, Any]) -> dict[str, Any]:
 def _null_paths(values: Mapping[str, Any], prefix: str = "") -> Iterator[str]:
     """Yield the path of each null in the syntax of `helm --set`."""
     for key, value in values.items():
+        if value is not None and not isinstance(value, Mapping):
+            continue
         path = prefix + re.sub(r"([.,=\[\\])", r"\\\1", str(key))
         if value is None:
             yield path
-        elif isinstance(value, Mapping):
+        else:
             yield from _null_paths(value, f"{path}.")

@@ -7,6 +7,7 @@ mainly watches the regions' Applications. The alert also has a history, and limi
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cache
 from typing import Final
 
 import yaml
@@ -84,6 +85,7 @@ def notification_settings(namespace: str) -> Manifest:
     }
 
 
+@cache
 def _template(message: str) -> str:
     webhook = {names.PRODUCT: {"method": "POST", "body": f'{{"text": "{message}"}}'}}
     return yaml.safe_dump({"message": message, "email": {"subject": SUMMARY}, "webhook": webhook})
