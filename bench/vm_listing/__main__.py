@@ -26,7 +26,8 @@ from charts_py.contract.access import http_paths
 from dwcp_runtime.api.replica_store import RESPONSE_TIMEOUT_SECONDS
 from dwcp_runtime.vms.recovery_points.store_layout import list_handles, vm_directory
 from tests import worker
-from tests.harness.processes import CHECKOUT, RUNTIME, Process, Supervisor
+from tests.harness.processes import RUNTIME, Process, Supervisor
+from tests.harness.toolchain import CHECKOUT
 
 _VMS: Final = 200
 _COMPARED_VMS: Final = 20

@@ -24,7 +24,7 @@ def frozen_record(cls: type[_Record]) -> type[_Record]:
     return dataclass(frozen=True, kw_only=True, eq=False, repr=False)(cls)
 
 
-def _equals(self: Any, other: object) -> Any:
+def _equals(self: Any, other: Any) -> Any:
     if other.__class__ is not self.__class__:
         return NotImplemented
     values = _compared_values(self.__class__)
