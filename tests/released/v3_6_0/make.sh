@@ -1,6 +1,6 @@
 #!/bin/bash
 # Creates the archives in this directory and public/f55ceb4.json with the programs of release 3.6.0. Run it in a
-# checkout of f55ceb4c, with helm and etcd on the PATH.
+# checkout of f55ceb4c, with helm, etcd and etcdutl on the PATH.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 export PATH="$PWD/.venv/bin:$PWD/.novacron/bin:$PATH" PYTHONPATH="$PWD"
