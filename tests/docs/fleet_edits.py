@@ -39,7 +39,7 @@ class Procedure:
     waivers: str = ""
     """A substring of the page's block with the waivers that the procedure needs."""
     printed_waivers: str = ""
-    """The rule whose waivers the page tells the reader to copy from the diff."""
+    """The rules whose waivers the page tells the reader to copy from the diff, separated by spaces."""
     files: list[dict[str, str]] = field(default_factory=list)
     """The other files in `fleet/`, for each state."""
     cleans_up: bool = False
@@ -66,17 +66,21 @@ def edited(fleet: Fleet, *excerpts: str) -> Fleet:
     return fleet
 
 
-def follow(page: str, fleet: Fleet, *substrings: str, waivers: str = "") -> Procedure:
+def follow(
+    page: str, fleet: Fleet, *substrings: str, waivers: str = "", printed_waivers: str = ""
+) -> Procedure:
     """Return the procedure that merges these blocks of a page, one after another."""
     states = [fleet]
     for substring in substrings:
         states.append(edited(states[-1], shown(page, substring)))
-    return Procedure(page=page, states=states, waivers=waivers)
+    return Procedure(page=page, states=states, waivers=waivers, printed_waivers=printed_waivers)
 
 
-def and_back(page: str, fleet: Fleet, *excerpts: str, waivers: str = "") -> Procedure:
+def and_back(page: str, fleet: Fleet, *excerpts: str, printed_waivers: str = "") -> Procedure:
     """Return the procedure that makes an edit and then reverts it."""
-    return Procedure(page=page, states=[fleet, edited(fleet, *excerpts), fleet], waivers=waivers)
+    return Procedure(
+        page=page, states=[fleet, edited(fleet, *excerpts), fleet], printed_waivers=printed_waivers
+    )
 
 
 def procedures() -> dict[str, Procedure]:
@@ -99,10 +103,12 @@ def _databases(plain: Fleet) -> dict[str, Procedure]:
     return {
         "postgresql": follow(page, plain, "backups-us-east-1", "work_mem", "restoreTo"),
         "postgresql-standby": Procedure(page=page, states=[source, pair]),
-        "lost-bucket": Procedure(page=page, states=[source, new_bucket], waivers="bucket is lost"),
+        "lost-bucket": Procedure(
+            page=page, states=[source, new_bucket], printed_waivers="backups-out-of-sight"
+        ),
         "major-upgrade": Procedure(page=upgrade, states=[old, new]),
-        "failed-upgrade": Procedure(page=upgrade, states=[new, old], waivers="pg_upgrade failed"),
-        "old-archive": Procedure(page=upgrade, states=[new, rebuilt], waivers="data-deleted"),
+        "failed-upgrade": Procedure(page=upgrade, states=[new, old], printed_waivers="upgrade-unsupported"),
+        "old-archive": Procedure(page=upgrade, states=[new, rebuilt], printed_waivers="data-deleted"),
         "redis": follow("guides/redis", plain, "redis: {}", "maxmemory"),
     }
 
@@ -152,10 +158,16 @@ def _regions(plain: Fleet) -> dict[str, Procedure]:
         "federate": Procedure(
             page=federation, states=[two, edited(two, handover), edited(federated, handover), federated]
         ),
-        "leave-federation": Procedure(page=federation, states=[federated, one_left], waivers="region leaves"),
-        "end-federation": Procedure(page=federation, states=[one_left, two], waivers="copy in Karmada"),
+        "leave-federation": Procedure(
+            page=federation, states=[federated, one_left], printed_waivers="application-emptied"
+        ),
+        "end-federation": Procedure(
+            page=federation, states=[one_left, two], printed_waivers="application-emptied"
+        ),
         "waves": follow("guides/argocd", two, "waveSizes"),
-        "host-addresses": follow("guides/vm-replication", two, "dwcpEndpoint", waivers="service-exposed"),
+        "host-addresses": follow(
+            "guides/vm-replication", two, "dwcpEndpoint", printed_waivers="service-exposed"
+        ),
         "kubevirt": follow("guides/vm-replication", two, "tier: gold"),
     }
 
@@ -167,7 +179,9 @@ def _reverts(plain: Fleet) -> dict[str, Procedure]:
     published = edited(plain, shown("guides/dns", "provider: route53"))
     return {
         "canary": and_back(canary, monitored, shown(canary, "strategy: canary")),
-        "single-sign-on": and_back(sso, plain, shown(sso, "signOn:"), waivers="access-control-weakened"),
+        "single-sign-on": and_back(
+            sso, plain, shown(sso, "signOn:"), printed_waivers="access-control-weakened"
+        ),
         "release": and_back(upgrade, edited(plain, "version: 3.4.0"), f"version: {VERSION}"),
         "etcd-members": and_back(
             "guides/consensus", edited(plain, "dwcp: {acp: {nodes: 3}}"), "dwcp: {acp: {nodes: 5}}"
@@ -200,7 +214,7 @@ def _features(plain: Fleet) -> dict[str, Procedure]:
             "guides/fleet-configuration",
             edited(plain, "defaults: {monitoring: {prometheus: true}}"),
             "existing:",
-            waivers="Namespace monitoring",
+            printed_waivers="data-deleted",
         ),
         "checklist": follow(
             "getting-started/production-checklist",
@@ -256,24 +270,27 @@ def _teams(plain: Fleet) -> dict[str, Procedure]:
     return {
         "remove-data": Procedure(
             page="guides/remove-objects",
-            waivers="data-deleted",
+            printed_waivers="data-deleted",
             states=[separate] * 3,
             files=[shop, namespace, namespace],
             cleans_up=True,
         ),
         "separate-teams": Procedure(
             page="guides/team-applications",
-            waivers="record-dropped",
+            printed_waivers="record-dropped",
             states=[plain, separate, separate],
             files=[shop] * 3,
             cleans_up=True,
         ),
         "replicas": Procedure(
-            page="guides/argocd", states=[separate] * 2, files=[fixed, scalable], waivers="replicas-reset"
+            page="guides/argocd",
+            states=[separate] * 2,
+            files=[fixed, scalable],
+            printed_waivers="replicas-reset",
         ),
         "remove-environment": Procedure(
             page="guides/shared-clusters",
-            waivers="data-deleted",
+            printed_waivers="application-emptied data-deleted",
             states=[separate] * 4,
             files=[{}, dev_shop, dev, {}],
         ),

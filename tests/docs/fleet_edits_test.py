@@ -24,12 +24,14 @@ def waivers_of(procedure):
 
 
 def printed_waivers(procedure, report):
-    """Return the report's waivers for the rule that the page names."""
-    assert f"`{procedure.printed_waivers}`" in (ROOT / f"docs/{procedure.page}.md").read_text()
+    """Return the report's waivers for the rules that the page names."""
+    rules = procedure.printed_waivers.split()
+    page = (ROOT / f"docs/{procedure.page}.md").read_text()
+    assert all(f"`{rule}`" in page for rule in rules)
     waivers = []
     for suggestion in report["suggested_waivers"]:
         for waiver in yaml.safe_load(suggestion["yaml"])["waivers"]:
-            if waiver["rule"] == procedure.printed_waivers:
+            if waiver["rule"] in rules:
                 waivers.append({**waiver, "reason": "the manual says so", "expires": WAIVER_EXPIRY})
     return waivers
 
@@ -86,5 +88,6 @@ def test_documented_edit_passes_the_review_with_the_documented_waivers(
             reported.update(risk["rule"] for risk in verdict["risks"])
 
     assert not failures, "\n".join(failures)
-    assert waivers or not procedure.printed_waivers, "the page names a needless waiver"
+    named = set(procedure.printed_waivers.split())
+    assert named <= {waiver["rule"] for waiver in waivers}, "the page names a needless waiver"
     assert {waiver["rule"] for waiver in waivers} <= reported, "the page shows a needless waiver"
