@@ -16,6 +16,7 @@ from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.read import read_fleet
 from charts_py.generated_files.argocd_files import argocd_objects, instance_of, is_argocd_file
+from charts_py.output.ownership import has_header
 from charts_py.resources.argocd.deployed import HUB
 
 
@@ -165,6 +166,8 @@ def _read(root: Path, file: Path) -> list[Manifest]:
     # Git can check files out with CRLF line endings.
     content = file.read_bytes().replace(b"\r\n", b"\n")
     objects = argocd_objects(file.relative_to(root).as_posix(), content)
+    if objects is None and not has_header(content):
+        return []  # Hand-written Applications can share the directory, with files such as a kustomization.
     if objects is None or (not objects and file.suffix == ".jsonnet"):
         raise UserError(f"{file} cannot be parsed; run `novacron synth`")
     return list(objects.values())

@@ -29,3 +29,17 @@ def test_region_with_its_own_argo_cd_gets_only_its_own_applications(tmp_path):
     assert {each["metadata"]["name"].removeprefix("novacron-") for each in files.applications} == {
         *("core", "dwcp", "lab-west-core", "lab-west-dwcp")
     }
+
+
+@pytest.mark.slow
+def test_hand_written_kustomization_is_skipped_but_a_damaged_generated_file_is_an_error(tmp_path):
+    (tmp_path / "fleet").mkdir()
+    (tmp_path / "fleet/lab.yaml").write_text(FLEET.replace("per-cluster", "hub"))
+    novacron_output(Repository(root=tmp_path), "synth")
+    (tmp_path / "argocd/kustomization.yaml").write_text("resources: [shop.yaml]\n")
+    assert set(read_hub_files(tmp_path).roots) == {"core", "dwcp"}
+
+    with (tmp_path / "argocd/novacron-core.yaml").open("a") as file:
+        file.write("<<<<<<< HEAD\n")
+    with pytest.raises(UserError, match="cannot be parsed"):
+        read_hub_files(tmp_path)
