@@ -10,10 +10,8 @@ from charts_py.contract.accessors import text
 from charts_py.inputs.positions import KeyPath
 from charts_py.renderers.errors import NotRenderedError
 from charts_py.renderers.objects import RandomField, RenderedObject, Rendering
+from charts_py.renderers.random_marks import RANDOM
 
-RANDOM: Final = "(random)"
-PREVIOUS: Final = f"previous {RANDOM}"
-"""The mark of a random value that a sync replaces."""
 _RUN_OF_MARKS: Final = re.compile(r"\(random\)(\s+\(random\))+")
 
 

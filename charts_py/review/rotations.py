@@ -15,7 +15,7 @@ from charts_py.contract.argocd.objects import is_hook, sync_phases
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.inputs.positions import KeyPath
-from charts_py.renderers.random_values import PREVIOUS, RANDOM
+from charts_py.renderers.random_marks import PREVIOUS, RANDOM
 from charts_py.review.ignored_differences import covers, matching_rules
 from charts_py.review.model import ObjectReview, Risk
 

@@ -12,7 +12,7 @@ from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.argocd.objects import sync_phases
 from charts_py.contract.region import Region
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.renderers.random_values import RANDOM
+from charts_py.renderers.random_marks import RANDOM
 from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.breakage.server_side import server_side_risks
 from charts_py.review.model import Risk

@@ -10,10 +10,9 @@ from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.inputs.redactor import is_encrypted
-from charts_py.renderers.random_values import PREVIOUS, RANDOM
+from charts_py.renderers.random_marks import PREVIOUS, RANDOM
 from charts_py.review.model import POSTGRESQL, PROJECT, REDIS, ObjectReview, Risk
 from charts_py.review.rule_registry import on_apply
-from charts_py.validation.checks.rules.credentials import plain_values
 
 _RBAC: Final = "rbac.authorization.k8s.io"
 ROLES: Final = (f"ClusterRole.{_RBAC}", f"Role.{_RBAC}")
@@ -247,6 +246,9 @@ def database_authentication_weakened(review: ObjectReview) -> Iterator[Risk]:
 
 
 def _plain_values(secret: Manifest | None) -> set[str]:
+    # Imported here, because most changes have no Secret.
+    from charts_py.validation.checks.rules.credentials import plain_values
+
     values = set()
     for field in ("data", "stringData"):
         # Without its type, the token in a ServiceAccount's Secret counts too.
