@@ -68,7 +68,7 @@ def test_region_built_in_python_follows_the_same_rule():
         validate_region(Region(**identity, postgresql=Postgresql()))
 
 
-@pytest.mark.parametrize("old", ["version: 3.6.0", "images: {consensus: {tag: 3.5.0}}"])
+@pytest.mark.parametrize("old", ["version: 3.6.0", "images: {consensus: {tag: 3.6.0}}"])
 def test_rights_in_a_mesh_are_rejected_for_members_that_cannot_enforce_them(old):
     text = (
         f"environment: lab\nversion: {VERSION}\n"
