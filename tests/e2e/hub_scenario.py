@@ -13,7 +13,7 @@ from typing import Final
 import yaml
 
 from charts_py.contract import names
-from charts_py.contract.accessors import text
+from charts_py.contract.accessors import mapping, text
 from tests.docs.doc_examples import examples
 from tests.e2e.hub_lab import FIRST, SECOND, HubLab
 from tests.e2e.region_scenario import Suite
@@ -114,8 +114,10 @@ class _HubGuides:
     def move(self) -> None:
         before = self._workloads()
         self._lab.follow(_MOVE, "create secret", NEW_URL=self._new_url)
-        output = self._switch(self._old_url, self._new_url)
-        check_contains(f"terminated the sync of {_SHOP_ROLLOUT}, which used main of {self._old_url}", output)
+        self._switch(self._old_url, self._new_url)
+        # On this hub, the policy `end-superseded` can terminate the sync before `connect` does.
+        source = mapping(self._lab.applications()[_SHOP_ROLLOUT], "operation", "sync", "source")
+        check_equal("whether the rollout syncs the old URL", False, source.get("repoURL") == self._old_url)
 
         self._wait_for_release("search")
         self._wait_for_broken_release()
@@ -149,8 +151,10 @@ class _HubGuides:
         check_equal("the workloads", before, self._workloads())
 
     def change_branch(self) -> None:
-        """Follow "Choose the branch" in the Argo CD guide."""
+        """Follow "Choose the branch" without the mutating policies, so that only `connect` ends a sync."""
         lab = self._lab
+        lab.hub.kubectl("delete", "mutatingadmissionpolicies,mutatingadmissionpolicybindings", "--all")
+        lab.fleet.change(_FLEET_FILE, "  mode: hub\n", "  mode: hub\n  kubernetes: '1.35'\n")
         self._set_objects("shop", deployment("shop", tag="4", schedulable=False))
         lab.merge("Release shop 4")
         self._wait_for_broken_release(running="3", broken="4")
@@ -203,7 +207,7 @@ class _HubGuides:
             lab.follow(_REBUILD, "argocd cluster add", CLUSTER=region, NAME=region)
         lab.follow(_REBUILD, "novacron connect")
 
-    def _switch(self, old_url: str, new_url: str) -> str:
+    def _switch(self, old_url: str, new_url: str) -> None:
         lab = self._lab
         lab.variables.update(OLD_URL=old_url, NEW_URL=new_url)
         lab.follow(_MOVE, "git clone")
@@ -213,7 +217,7 @@ class _HubGuides:
 
         refusal = lab.follow(_MOVE, "novacron connect", code=2)
         lab.shell(refusal.splitlines()[-1])
-        return lab.follow(_MOVE, "novacron connect")
+        lab.follow(_MOVE, "novacron connect")
 
     def _terminated_by_connect(self) -> list[str]:
         output = self._lab.shell("novacron connect --context $HUB --json 2> /dev/null")
