@@ -318,6 +318,8 @@ def _check_failed_version_fails_again(live: LiveApi, strategy: Strategy, stable:
     live.error_ratio = 0
     live.sync(strategy, fixed)
     live.wait_for_version(fixed)
+    # Even the smallest rollback window would admit the version that was created just before the stable one.
+    _release_with_errors(live, strategy, also_failed, stable=fixed)
     _release_with_errors(live, strategy, failed, stable=fixed)
 
 

@@ -98,7 +98,7 @@ SCENARIOS = [
     scenario(
         "strategies",
         "strategy_scenario:run_strategies",
-        seconds=300,
+        seconds=200,
         covers=["charts_py/resources/api"],
         extra_tools=["rollouts-controller"],
     ),
