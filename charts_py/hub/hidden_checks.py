@@ -5,6 +5,7 @@ Argo CD runs one check per kind. The key of a kind overrides wildcards and the o
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
@@ -17,8 +18,8 @@ from charts_py.resources.argocd import health
 
 _COMBINED_KEY: Final = "resource.customizations"
 _ALL_KINDS_KEY: Final = "resource.customizations.health.all"
-_REDIS_MARKER: Final = 'message = status.reason or "Waiting for the Redis operator"'
-"""A line of NovaCron's check for Redis in every release."""
+_EARLIER_REDIS_CHECKS: Final = ("f823e1a884658664", "d2b762d9da682636")
+"""The `_digest` of NovaCron's check for Redis in 3.2.0 to 3.4.0, and in 3.5.0 and 3.6.0."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -38,7 +39,7 @@ def find_hidden_check(generated: Mapping[str, str], live: Mapping[str, str]) -> 
         return HiddenCheck(location=location, advice=advice)
 
     redis = _group_and_kind(health.REDIS_KEY)
-    if _REDIS_MARKER in live.get(health.REDIS_KEY, "") and redis in patterns:
+    if _is_generated_redis_check(live.get(health.REDIS_KEY, "")) and redis in patterns:
         advice = f"move that script to the key {health.REDIS_KEY}, in place of NovaCron's, or remove it"
         return HiddenCheck(location=f"{_COMBINED_KEY} ({redis})", advice=advice)
     return None
@@ -47,8 +48,17 @@ def find_hidden_check(generated: Mapping[str, str], live: Mapping[str, str]) -> 
 def own_redis_check(live: Mapping[str, str]) -> str | None:
     """Return the location of the user's check that Argo CD runs for RedisClusters, if any."""
     if script := live.get(health.REDIS_KEY):
-        return None if _REDIS_MARKER in script else health.REDIS_KEY
+        return None if _is_generated_redis_check(script) else health.REDIS_KEY
     return _fallback_check(health.REDIS_KEY, live, _combined_patterns(live))
+
+
+def _is_generated_redis_check(script: str) -> bool:
+    """Return False for an edited copy too, because it belongs to the user."""
+    return _digest(script) in (_digest(health.script("redis")), *_EARLIER_REDIS_CHECKS)
+
+
+def _digest(script: str) -> str:
+    return hashlib.sha256(script.strip().encode()).hexdigest()[:16]
 
 
 def _fallback_check(key: str, live: Mapping[str, str], patterns: list[str]) -> str | None:

@@ -1,3 +1,5 @@
+import re
+
 import pytest
 
 from charts_py.hub.hidden_checks import find_hidden_check, own_redis_check
@@ -54,7 +56,8 @@ def test_own_redis_check_is_reported_as_hidden_once_the_generated_check_is_insta
         ({"resource.customizations.health.all": "return own"}, True),
         (combined("argoproj.io/*"), False),
         ({REDIS_KEY: script("redis")} | combined("*"), False),
-        ({REDIS_KEY: script("redis").rpartition("end\n")[2]}, False),
+        ({REDIS_KEY: script("redis") + "-- my edit"}, True),
+        ({REDIS_KEY: re.sub(r"(?ms)^if .*?^end\n", "", script("redis"))}, False),  # as in 3.6.0
     ],
 )
 def test_own_redis_check_is_distinguished_from_the_check_of_any_release(live, is_own):
