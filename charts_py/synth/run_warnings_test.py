@@ -1,3 +1,5 @@
+import pytest
+
 import itertools
 
 from charts_py.contract.manifest import ObjectId
@@ -43,9 +45,10 @@ def test_new_finding_is_named_and_omitted_findings_are_counted():
     assert count.startswith("there are 4 more warnings. ")
 
 
-def test_volume_without_a_backup_is_named_before_the_other_findings():
+@pytest.mark.parametrize("rule", ["volume-not-backed-up", "postgresql-standby-missing"])
+def test_data_without_a_copy_is_named_before_the_other_findings(rule):
     claim = ObjectId(group="", kind="PersistentVolumeClaim", namespace="shop", name="data")
-    missing = Finding("volume-not-backed-up", "lab/east", claim, "", "add its namespace")
+    missing = Finding(rule, "lab/east", claim, "", "add its namespace")
     first, others = RunWarnings(findings=[*findings("a", "b"), missing]).summary({})
     assert "PersistentVolumeClaim shop/data" in first
     assert others.startswith("2 findings")

@@ -38,7 +38,7 @@ def test_each_writable_database_without_a_standby_is_reported_at_its_setting(sec
 
 def test_advice_starts_with_backups_if_a_standby_would_have_no_archive_to_read():
     with_archive, without = findings("postgresql: {}, backup: {enabled: false}")
-    assert "Set postgresql.replicaOf to a in another region" in with_archive.message
+    assert "Set postgresql.replicaOf to 'a' in another region" in with_archive.message
     assert "Enable backup" in without.message
 
 

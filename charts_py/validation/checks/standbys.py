@@ -33,7 +33,7 @@ def findings(regions: Sequence[Region]) -> Iterator[Finding]:
 
 
 def _message(region: Region) -> str:
-    standby = f"postgresql.replicaOf to {region.name} in another region"
+    standby = f"postgresql.replicaOf to {region.name!r} in another region"
     if local_archive(region):
         problem = (
             "no other region has a standby, and backup.crossRegion does not copy the archive, so losing the "
@@ -44,4 +44,4 @@ def _message(region: Region) -> str:
             "the database has no archive and no standby, so losing the region loses it. Enable backup, and "
             f"set {standby}"
         )
-    return f"{problem}. To accept the risk, set checks.rules.{RULE.id} to ignore."
+    return f"{problem}. To accept the risk, set checks.rules.{RULE.id} to ignore in the region."
