@@ -70,7 +70,9 @@ def test_removed_call_disables_the_role_until_it_is_forgotten(fleet):
 
     fleet.commit("--forget-removed")
     assert not roles(fleet)
-    assert "access-left" not in {risk["rule"] for risk in all_risks(fleet.report())}
+    risks = all_risks(fleet.report())
+    assert "access-left" not in {risk["rule"] for risk in risks}
+    assert [risk["severity"] for risk in risks if "not yet disabled" in risk["consequence"]] == ["warning"]
 
 
 def test_role_of_a_removed_app_is_disabled_and_the_call_enables_it_again(fleet):

@@ -65,6 +65,12 @@ _ROLE_KEPT: Final = Risk(
     "run DROP ROLE, or ALTER ROLE with NOLOGIN, unless you also delete the database cluster",
     reduced_severity=Severity.WARNING,
 )
+_DISABLED_ROLE: Final = Risk(
+    RiskRule.RECORD_DROPPED,
+    "a region that has not yet disabled the role keeps its login and its password",
+    "make sure that every region has synced",
+    reduced_severity=Severity.WARNING,
+)
 KINDS_WITH_PODS: Final = (
     *(*WORKLOADS, REDIS, "CronJob.batch", "Pod", "ReplicaSet.apps", "Pooler.postgresql.cnpg.io"),
     *("OpenTelemetryCollector.opentelemetry.io", "VirtualMachine.kubevirt.io"),
@@ -143,10 +149,12 @@ def needed_object_deleted(review: ObjectReview) -> Iterator[Risk]:
         yield _AUTOSCALER
     if (
         review.is_a("DatabaseRole.postgresql.cnpg.io")
-        and value_at(review.old, "spec", "login")
         and value_at(review.old, "spec", "databaseRoleReclaimPolicy") != "delete"
     ):
-        yield _ROLE_KEPT
+        if value_at(review.old, "spec", "login"):
+            yield _ROLE_KEPT
+        elif value_at(review.old, "spec", "disablePassword"):
+            yield _DISABLED_ROLE
     if (
         review.is_a("PeerAuthentication.security.istio.io")
         and value_at(review.old, "spec", "mtls", "mode") == "STRICT"
