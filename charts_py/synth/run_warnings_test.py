@@ -1,6 +1,6 @@
-import pytest
-
 import itertools
+
+import pytest
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.synth.run_warnings import RunWarnings
