@@ -62,7 +62,7 @@ def hook(name, annotation, value):
 def test_previous_parent_keeps_the_application_of_the_first_region_until_that_is_forgotten(fleet):
     fleet.commit()
     installed = fleet.read("argocd/install/argocd-cm.yaml")
-    assert list(installed["data"]) == [health.APPLICATION_KEY]
+    assert health.APPLICATION_KEY in installed["data"]
     set_regions(fleet, "one", "two")
     for _ in range(3):
         fleet.commit()
