@@ -137,6 +137,7 @@ def test_documented_rotation_revokes_the_old_password_and_keeps_the_keys(cluster
         return shell.handle.poll()
 
     assert wait_until("the commands finish", replace_deleted_pods, details=shell.log_tail) == 0
+    assert shell.log_tail().rstrip().endswith("Done")
     for pod in cluster:
         assert pod.accepts("new")
         assert not pod.accepts("old")
