@@ -213,7 +213,8 @@ def _reinstall_with_hooks(namespace: str) -> list[Manifest]:
 def _end_superseded_syncs(namespace: str) -> list[Manifest]:
     """Terminate a waiting sync when there is a newer commit, as `argocd app terminate-op` does.
 
-    If a rollout delays an override, only its attempt ends, and it retries immediately with the newest commit.
+    A rollout's sync that `_retry_without_limit` has not changed, such as a manual one, follows the branch.
+    If it delays an override, only its attempt ends, and it retries immediately with the newest commit.
     Termination could hit an attempt that has just fetched that commit, which Argo CD would never repeat.
     """
     is_waiting = (
