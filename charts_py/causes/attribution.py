@@ -30,6 +30,8 @@ class PlacedObject(NamedTuple):
     def converted(self, convert: Callable[[Manifest], Manifest]) -> PlacedObject:
         """Convert the manifest and its original, so that the change is not attributed to the user's app."""
         manifest = convert(self.manifest)
+        if manifest is self.manifest is self.original:
+            return self
         original = manifest if self.manifest is self.original else self.original and convert(self.original)
         return self._replace(manifest=manifest, original=original)
 

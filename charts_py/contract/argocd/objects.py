@@ -43,7 +43,8 @@ def parse_options(options: Iterable[str]) -> dict[str, str]:
 
 
 def option_values(manifest: _Object) -> dict[str, str]:
-    return parse_options(text(manifest, "metadata", "annotations", labels.SYNC_OPTIONS).split(","))
+    options = text(manifest, "metadata", "annotations", labels.SYNC_OPTIONS)
+    return parse_options(options.split(",")) if options else {}
 
 
 def is_skipped(manifest: _Object) -> bool:

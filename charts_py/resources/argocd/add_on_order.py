@@ -45,8 +45,9 @@ def _annotate_environment(argocd: ArgoCd, applications: Sequence[Manifest]) -> N
     earlier_waves: list[list[str]] = []
     for position in sorted(by_position):
         regions = set()
+        annotations = order.to_annotations(earlier_waves, argocd.soak_seconds)
         for application in by_position[position]:
-            application["metadata"]["annotations"] |= order.to_annotations(earlier_waves, argocd.soak_seconds)
+            application["metadata"]["annotations"] |= annotations
             chart = text(application, "spec", "source", "chart")
             application["metadata"]["labels"] |= shard_label(_label(application, labels.ENVIRONMENT), chart)
             regions.add(_label(application, labels.REGION))

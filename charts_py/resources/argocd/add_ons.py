@@ -119,6 +119,15 @@ def helm_releases(region: Region) -> Iterator[HelmRelease]:
             )
 
 
+def _installed_charts(region: Region) -> list[Chart]:
+    """Return the charts of `helm_releases` without computing their values."""
+    charts = []
+    for add_on, settings in _configured_add_ons(region):
+        if settings.managed:
+            charts += [_from_repository(chart, settings.repository) for chart in add_on.charts]
+    return charts
+
+
 def _from_repository(chart: Chart, repository: str | None) -> Chart:
     """Return `chart` with its repository overridden, unless `repository` is None.
 
@@ -176,7 +185,7 @@ def applications(
     releases = list(helm_releases(region))
     charts = [release.chart for release in releases]
     for neighbor in region.neighbors:
-        charts += [release.chart for release in helm_releases(neighbor)]
+        charts += _installed_charts(neighbor)
     depths = dependent_depths(charts)
 
     result = []
@@ -215,7 +224,7 @@ def charts_project(
     charts: list[tuple[Destination, Chart]] = []
     repositories: set[str] = set()
     for destination, region in regions:
-        installed = [release.chart for release in helm_releases(region)]
+        installed = _installed_charts(region)
         removed = removed_charts(region, destination, deployed or Deployed())
         charts += [(destination, chart) for chart in (*installed, *removed)]
         repositories |= {chart.repository for chart in installed}

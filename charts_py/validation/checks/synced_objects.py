@@ -52,7 +52,7 @@ def findings(region: Region, objects: Mapping[str, Sequence[Manifest]]) -> Itera
         return
     for manifests in objects.values():
         for manifest in manifests:
-            if argo.is_recreated(None, manifest) and holds_data(manifest):
+            if holds_data(manifest) and argo.is_recreated(None, manifest):
                 message = f"{_RECREATED} {_remedy(manifest)}"
                 yield Finding(HOOK_HOLDS_DATA, region.path, ObjectId.of(manifest), "metadata", message)
 

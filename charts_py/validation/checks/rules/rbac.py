@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
 from typing import Any, Final
@@ -175,7 +175,7 @@ def _exec_accesses(view: ClusterView) -> Iterator[_ExecAccess]:
     """
     for identity, binding in view.of_kinds(BINDINGS):
         subjects = [(kind, name) for kind, name in _humans(binding) if not name.startswith("system:")]
-        granted = granted_privileges(_bound_role_rules(view, identity, binding)) if subjects else []
+        granted = _bound_privileges(view, identity, binding) if subjects else []
         if POD_EXEC in granted:
             shared = frozenset((identity.namespace, privilege.description) for privilege in granted)
             held = view.derived(_subject_grants)
@@ -191,8 +191,7 @@ def _subject_grants(view: ClusterView) -> Mapping[tuple[str, str], set[_Grant]]:
     grants: dict[tuple[str, str], set[_Grant]] = {}
     for identity, binding in view.of_kinds(BINDINGS):
         subjects = _humans(binding)
-        rules = _bound_role_rules(view, identity, binding) if subjects else []
-        privileges = granted_privileges(entry for entry in rules if not entry.get("resourceNames"))
+        privileges = _bound_privileges(view, identity, binding, unlimited_only=True) if subjects else []
         for subject in subjects:
             held = grants.setdefault(subject, set())
             held.update((identity.namespace, privilege.description) for privilege in privileges)
@@ -219,7 +218,7 @@ def _service_account_grants(view: ClusterView, pod: PodTemplate) -> Iterator[_Gr
         identity, binding = bindings[position]
         if text(binding, "roleRef", "name") in _PRIVILEGED_BUILT_IN_ROLES:
             yield identity.namespace, "do nearly everything"
-        for privilege in granted_privileges(_bound_role_rules(view, identity, binding)):
+        for privilege in _bound_privileges(view, identity, binding):
             yield identity.namespace, privilege.description
 
 
@@ -235,14 +234,22 @@ def _bindings_by_subject(view: ClusterView) -> Mapping[object, dict[int, tuple[O
     return by_subject
 
 
-def _bound_role_rules(
-    view: ClusterView, identity: ObjectId, binding: Mapping[str, Any]
-) -> list[Mapping[str, Any]]:
-    """Return the rules of a binding's role, or none if the role is not among the manifests."""
+def _bound_privileges(
+    view: ClusterView, identity: ObjectId, binding: Mapping[str, Any], *, unlimited_only: bool = False
+) -> Sequence[Privilege]:
+    """Return the privileges of a binding's role, or none if the role is not among the manifests.
+
+    `unlimited_only` skips the rules that have resourceNames.
+    """
     role = mapping(binding, "roleRef")
     namespace = identity.namespace if role.get("kind") == "Role" else ""
     manifest = view.get(f"{role.get('kind')}.rbac.authorization.k8s.io", namespace, text(role, "name"))
-    return mappings(manifest, "rules")
+    return view.memo.call(_role_privileges, manifest, unlimited_only)
+
+
+def _role_privileges(role: Manifest | None, unlimited_only: bool) -> Sequence[Privilege]:
+    rules = mappings(role, "rules")
+    return granted_privileges(each for each in rules if not (unlimited_only and each.get("resourceNames")))
 
 
 def _mounts_token(view: ClusterView, pod: PodTemplate) -> bool:
