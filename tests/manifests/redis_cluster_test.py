@@ -3,6 +3,7 @@
 import hashlib
 import re
 import ssl
+import subprocess
 import time
 
 import pytest
@@ -91,6 +92,12 @@ def rotate(pods, password):
     assert all(pod.accepts(password) for pod in pods)
 
 
+def documented_rotation(stand_ins):
+    blocks = re.findall("```bash\n(.*?)```", (ROOT / "docs/guides/redis.md").read_text(), re.DOTALL)
+    (commands,) = (block for block in blocks if "cluster failover" in block)
+    return ["bash", "-c", f"CLUSTER=lab\n{stand_ins}\n{commands}"]
+
+
 @pytest.mark.long(seconds=1)
 def test_redis_is_configured_as_a_cache(pod):
     assert pod.cli("config", "get", "maxmemory").split() == ["maxmemory", str(8 * 1024**3)]
@@ -122,12 +129,8 @@ def test_documented_rotation_revokes_the_old_password_and_keeps_the_keys(cluster
         assert leader.cli("set", key, "kept") == "OK"
     rotate(cluster, "new")
 
-    blocks = re.findall("```bash\n(.*?)```", (ROOT / "docs/guides/redis.md").read_text(), re.DOTALL)
-    (commands,) = (block for block in blocks if "cluster failover" in block)
     supervisor = cluster[0].supervisor
-    shell = supervisor.start(
-        "guide", ["bash", "-c", f"CLUSTER=lab{KUBECTL}{commands}"], cwd=supervisor.directory
-    )
+    shell = supervisor.start("guide", documented_rotation(KUBECTL), cwd=supervisor.directory)
 
     def replace_deleted_pods():
         for pod in cluster:
@@ -144,6 +147,25 @@ def test_documented_rotation_revokes_the_old_password_and_keeps_the_keys(cluster
     for key, leader in leaders.items():
         assert leader.cli("get", key) == "kept"
     eventually(lambda: all(pod.is_replicating() for pod in cluster[3:]))
+
+
+@pytest.mark.parametrize(
+    ("pods_listed", "message"),
+    [
+        ("", "Found no Redis leader pods. Check the context lab."),
+        ("pod/novacron-redis-leader-0", "Timed out: is_master pod/novacron-redis-leader-0"),
+    ],
+)
+def test_documented_rotation_names_the_cause_of_a_failure(pods_listed, message):
+    stand_ins = f"""
+        kubectl() {{ [ $3 = get ] && echo {pods_listed}; }}
+        sleep() {{ SECONDS=$((SECONDS + 600)); }}
+    """
+    result = subprocess.run(
+        documented_rotation(stand_ins), capture_output=True, text=True, timeout=30, check=False
+    )
+    assert result.returncode == 1
+    assert (result.stdout + result.stderr).strip() == message
 
 
 @pytest.mark.long(seconds=20)
