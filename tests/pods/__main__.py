@@ -35,7 +35,7 @@ from tests.pods.release_scenario import run_release
 from tests.pods.sandbox import run_sandboxed
 from tests.pods.transfer_scenario import run_transfers
 from tests.pods.tutorial_scenario import run_tutorial
-from tests.pods.upgrade_scenario import run_upgrade
+from tests.pods.upgrade_scenario import QEMU, run_upgrade
 from tests.pods.without_git_scenario import run_without_git
 
 SCENARIOS: Final = {
@@ -99,6 +99,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
         archives = [] if kubeconfig else images.find_archives(options.images.resolve())
         previous = options.upgrade_from and options.upgrade_from.resolve()
         if previous:
+            if not shutil.which(QEMU):
+                raise MissingToolError(
+                    "the upgrade needs QEMU; on Debian and Ubuntu, run `apt-get install qemu-system-x86`"
+                )
             archives += images.find_archives(previous / STATE_DIR.relative_to(CHECKOUT))
         crds = load_third_party_crds(
             {"argoproj.io", *CRD_GROUPS},

@@ -30,6 +30,7 @@ from tests.pods.local_cluster import Cluster
 from tests.pods.release_scenario import create_token, wait_for_version
 
 HOST, VM = "kvm-1", "web-1"
+QEMU: Final = "qemu-system-x86_64"
 DISK_BYTES: Final = 8 << 20
 TIMEOUT_SECONDS: Final = 600
 
@@ -133,7 +134,7 @@ def _replicate(upgrade: Upgrade, release: Path) -> None:
         qemu = supervisor.start(
             f"qemu-{number}",
             [
-                "qemu-system-x86_64",
+                QEMU,
                 *("-S", "-nodefaults", "-display", "none", "-m", "32", "-qmp", f"unix:{qmp},server,wait=off"),
                 *("-uuid", "5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11"),
                 *("-drive", f"file={disk},format=raw,if=virtio,id=vda"),
