@@ -121,27 +121,25 @@ def lab(timed_lab, monkeypatch):
     return timed_lab
 
 
-def assert_documented(output):
-    causes = output.partition("\n\n")[2]
-    assert "waits for" in causes
-    assert indent(causes, "   ") in (ROOT / "docs/guides/rollout-status.md").read_text(), output
-
-
 def test_each_team_sees_only_its_own_causes(lab):
     assert [each["name"] for each in lab.diagnosis()["causes"]] == ["uploads", "web-6d5f7-0"]
     billing = lab.diagnosis("billing")
     assert [each["message"] for each in billing["causes"]] == ["it exited with code 3 (container web)"]
     assert billing["commands"] == [f"kubectl --context {CONTEXT} logs invoices-6d5f7-0 -c web -n shop"]
-    assert_documented(novacron_output(lab.fleet, *SHOP))
+    causes = novacron_output(lab.fleet, *SHOP).partition("\n\n")[2]
+    assert "waits for" in causes
+    assert indent(causes, "   ") in (ROOT / "docs/guides/rollout-status.md").read_text(), causes
 
 
 def test_missing_context_prints_a_command_that_works_with_the_context(lab):
     set_context(lab.cluster, "personal")
     output = novacron_output(lab.fleet, *SHOP)
-    assert output.endswith(f"  Run: {COMMAND}\n")
+    assert output.endswith(
+        f"  Could not inspect eu-west-1: the kubeconfig has no context {CONTEXT}; add it, or set the "
+        f"region's `context` in the fleet file\n  Run: {COMMAND}\n"
+    )
     set_context(lab.cluster, CONTEXT)
     assert "ErrImagePull" in lab.cluster.kubectl.shell(COMMAND)
-    assert_documented(output)
 
 
 def test_region_in_the_hubs_cluster_needs_no_context_of_its_own(lab):
