@@ -15,7 +15,8 @@ from charts_py.validation.checks.rules.mesh import WORKLOAD_SELECTOR_PATHS
 from charts_py.validation.checks.rules.rbac import BINDINGS
 from charts_py.validation.checks.rules.rollouts import ROUTING
 
-_CLUSTER_SCOPED_KIND: Final = re.compile(r"Cluster.+|.+Class")
+_CLUSTER_SCOPED_KIND: Final = re.compile(r"Cluster.+|.+Cluster.*Issuer|.+Class")
+"""Includes the external issuers of cert-manager, such as AWSPCAClusterIssuer and ClusterOriginIssuer."""
 
 _PVC_SPECS: Final = (
     ("PersistentVolumeClaim", "spec"),
@@ -90,8 +91,7 @@ def annotation_issuer_missing(view: ClusterView) -> Iterator[Problem]:
 
             kind = annotations.get("cert-manager.io/issuer-kind") or default_kind
             group = annotations.get("cert-manager.io/issuer-group") or "cert-manager.io"
-            # External issuers have kinds such as AWSPCAClusterIssuer and ClusterOriginIssuer.
-            namespace = "" if "Cluster" in kind else owner.namespace
+            namespace = "" if _CLUSTER_SCOPED_KIND.fullmatch(kind) else owner.namespace
             field = f"metadata.annotations.{key}"
             yield from view.check_reference(owner, field, f"{kind}.{group}", namespace, name)
 

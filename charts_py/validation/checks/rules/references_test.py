@@ -3,7 +3,7 @@ import pytest
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.checks import Checks
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.rules.references import annotation_issuer_missing
+from charts_py.validation.checks.rules.references import RULES, annotation_issuer_missing
 
 PCA = "awspca.cert-manager.io"
 
@@ -42,6 +42,28 @@ def test_issuer_annotation_resolves_by_kind_group_and_namespace(group, kind, key
     view = ClusterView([(ObjectId.of(each), each) for each in (*ISSUERS, owner)])
 
     messages = [message for _, _, message in annotation_issuer_missing.check(view)]
+
+    assert len(messages) == (1 if available else 0)
+    assert all(f"(available: {available})" in message for message in messages)
+
+
+@pytest.mark.parametrize(
+    ("reference", "available"),
+    [
+        ({"name": "local"}, None),
+        ({"name": "neighbor"}, "local"),
+        ({"name": "public", "kind": "ClusterIssuer"}, None),
+        ({"name": "private", "kind": "AWSPCAClusterIssuer", "group": PCA}, None),
+        ({"name": "privat", "kind": "AWSPCAClusterIssuer", "group": PCA}, "private"),
+    ],
+)
+def test_issuer_of_a_certificate_resolves_by_kind_group_and_namespace(reference, available):
+    owner = manifest("cert-manager.io", "Certificate", name="web", namespace="shop")
+    owner["spec"] = {"issuerRef": reference}
+    view = ClusterView([(ObjectId.of(each), each) for each in (*ISSUERS, owner)])
+    (issuer_missing,) = (rule for rule in RULES if rule.id == "issuer-missing")
+
+    messages = [message for _, _, message in issuer_missing.check(view)]
 
     assert len(messages) == (1 if available else 0)
     assert all(f"(available: {available})" in message for message in messages)
