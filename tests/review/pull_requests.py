@@ -21,7 +21,8 @@ def production(directory: Path) -> Repository:
     repository = Repository(root=directory)
     shutil.copytree(SHOP_DIR, directory / MANIFESTS)
     shutil.copy(ROOT / FLEET, directory / FLEET)
-    repository.change(FLEET, "namespace: shop", "namespace: vms")
+    # The application creates the namespace `shop`, but a namespace with replicated VMs must already exist.
+    repository.change(FLEET, "select: {namespace: shop", "select: {namespace: vms")
     (directory / ".gitignore").write_text("/.novacron/\n")
     git(directory, "init", "-qb", "main")
     commit(repository)
