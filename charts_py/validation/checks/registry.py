@@ -71,14 +71,11 @@ def external_unused(view: ClusterView) -> Iterator[Problem]:
         for account, _, name in view.fields("ServiceAccount", "imagePullSecrets[].name")
     }
     for identity, item in view.external.items():
-        if identity in view.by_id and item.needed:
-            # A setting implies this object, so the user has no declaration to remove.
+        if identity in view.by_id:
             reason = (
-                "the generated manifests also contain it. Create the object outside the fleet, or change the "
-                "setting that refers to it."
+                "the generated manifests also contain it. Remove the object from the manifests, or change "
+                "the setting or `existing` entry that refers to it."
             )
-        elif identity in view.by_id:
-            reason = "the generated manifests also contain it. Remove the declaration or the object."
         elif item.needed and identity not in used:
             reason = "nothing refers to it. Remove the declaration."
         else:

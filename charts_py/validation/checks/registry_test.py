@@ -100,14 +100,18 @@ def test_object_without_identity_is_reported(baseline, item):
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        ("Secret novacron/spare", "provided by a team, but nothing refers"),
-        ("Namespace novacron", "Create the object outside the fleet, or change the setting"),
+        ("Secret novacron/spare", "nothing refers"),
+        (
+            "Namespace novacron",
+            "the generated manifests also contain it. Remove the object from the manifests, or change the "
+            "setting or `existing` entry",
+        ),
     ],
 )
 def test_unreferenced_or_duplicated_external_is_reported(baseline, text, reason):
     baseline.external.append(external(text, "a team"))
     assert baseline.locations("external-unused") == [(text, "metadata.name")]
-    assert reason in baseline.message("external-unused")
+    assert f"provided by a team, but {reason}" in baseline.message("external-unused")
 
 
 def test_every_baseline_external_is_required(baseline):
@@ -122,7 +126,6 @@ def test_existing_entry_may_be_unreferenced_but_not_also_generated(baseline):
     assert baseline.locations("external-unused") == []
     baseline.add("{apiVersion: v1, kind: Secret, metadata: {name: spare, namespace: novacron}}")
     assert baseline.locations("external-unused") == [("Secret novacron/spare", "metadata.name")]
-    assert "Remove the declaration or the object" in baseline.message("external-unused")
 
 
 def test_missing_reference_suggests_existing_entry_in_another_namespace(baseline):
