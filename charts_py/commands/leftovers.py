@@ -36,7 +36,7 @@ EXIT_CODES = (exit_codes.failed_if("the cluster has leftover objects, or some ki
 
 _PAGE_SIZE: Final = 500
 _ADVICE: Final = f"""\
-To delete an object:     {{kubectl}} delete KIND NAME -n NAMESPACE
+To delete an object:     {{kubectl}} delete KIND NAME -n NAMESPACE --timeout=5m
 To keep it permanently:  {{kubectl}} annotate KIND NAME -n NAMESPACE {labels.TRACKING_ID}-"""
 
 

@@ -44,7 +44,7 @@ DNS_TIMEOUT_SECONDS: Final = 40.0
 
 DNS: Final = "DNS under network policies"
 
-_CLEANUP_COMMAND: Final = f"kubectl delete namespace {NAMESPACE}"
+_CLEANUP_COMMAND: Final = f"kubectl delete namespace {NAMESPACE} --timeout=5m"
 _NAMESPACES: Final = "/api/v1/namespaces"
 _PODS: Final = f"{_NAMESPACES}/{NAMESPACE}/pods"
 _SECRETS: Final = f"{_NAMESPACES}/{NAMESPACE}/secrets"

@@ -45,7 +45,7 @@ def test_refusal_never_advises_deleting_an_object_that_holds_data(kind, field):
 
 def test_refusal_advises_deleting_an_object_that_holds_no_data():
     detail = verdict_of(service(None), service("None")).detail
-    assert detail.endswith("delete the object first: kubectl delete service web -n shop --context CONTEXT")
+    assert detail.endswith("first: kubectl delete service web -n shop --timeout=5m --context CONTEXT")
 
 
 @pytest.mark.parametrize(

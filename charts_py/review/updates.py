@@ -164,7 +164,7 @@ def _delete_command(review: ObjectReview) -> str:
     if review.is_a(*WORKLOADS):
         command.append("--cascade=orphan")
     # One change can reach several clusters. A variable could still hold another cluster's name.
-    return shlex.join([*command, "--context", "CONTEXT"])
+    return shlex.join([*command, "--timeout=5m", "--context", "CONTEXT"])
 
 
 def _conflicts(review: ObjectReview) -> Iterator[_Refusal]:

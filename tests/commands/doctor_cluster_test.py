@@ -292,7 +292,7 @@ def test_policy_probe_is_inconclusive_if_its_namespace_already_exists(
     cluster.objects[f"/api/v1/namespaces/{NAMESPACE}"] = {}
     code, check = run_policy_probe(kubeconfig)
     assert (code, check["known"]) == (0, False)
-    assert f"kubectl delete namespace {NAMESPACE}" in check["advice"]
+    assert f"kubectl delete namespace {NAMESPACE} --timeout=5m" in check["advice"]
     assert cluster.objects, "the namespace belongs to another probe"
 
 

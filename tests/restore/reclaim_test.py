@@ -77,7 +77,7 @@ def test_cancel_keeps_the_directory_of_a_live_claim_and_says_why(tmp_path, capsy
     (kept,) = cancel(world)
     reason = f"PersistentVolume {world.disk_of(INVOICES)} may also use its directory /export/invoices"
     assert f"{kept} is not deleted, because {reason}" in capsys.readouterr().err
-    with pytest.raises(UserError, match=f"{reason}.*`kubectl delete pv {kept} --context lab-1`"):
+    with pytest.raises(UserError, match=f"{reason}.*`kubectl delete pv {kept} --timeout=5m --context lab-1`"):
         retained.delete_volumes(Terminal(world), REGION, [kept], is_confirmed=True)
 
     world.delete(world.objects[PV][kept])

@@ -111,8 +111,8 @@ def deletion_problem(volume: Manifest, situation: Situation) -> str | None:
     if shared := shared_storage.problem(volume, storage.volumes.values(), situation.storage_classes):
         return (
             f"{shared}. To remove only the object and keep the data, check that both volumes have the "
-            f"reclaim policy Retain, and run `kubectl delete pv {name}`. Deleting the other volume's disk "
-            "then also deletes this data"
+            f"reclaim policy Retain, and run `kubectl delete pv {name} --timeout=5m`. Deleting the other "
+            "volume's disk then also deletes this data"
         )
     if is_deleting(volume):
         return None

@@ -269,7 +269,7 @@ def _volume_replacement_hint(member: str, observed: RegionObservations) -> str:
     return (
         f"The volume {observed.lost_volumes[pvc]} of {member} was lost, but the other members have the data. "
         f"To replace it, run `kubectl delete pvc {pvc} -n {names.NAMESPACE} --wait=false`, then `kubectl "
-        f"delete pod {member} -n {names.NAMESPACE}`"
+        f"delete pod {member} -n {names.NAMESPACE} --timeout=10m`"
     )
 
 

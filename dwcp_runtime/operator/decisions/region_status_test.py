@@ -398,7 +398,7 @@ def test_lost_volume_message_has_repair_commands_only_while_quorum_holds():
     text = message(replace(HEALTHY, reports=(report(unreachable=(2,)),), lost_volumes=lost))
 
     assert "kubectl delete pvc data-novacron-consensus-2 -n novacron --wait=false" in text
-    assert "kubectl delete pod novacron-consensus-2 -n novacron" in text
+    assert "kubectl delete pod novacron-consensus-2 -n novacron --timeout=10m" in text
     assert "kubectl" not in message(
         replace(HEALTHY, reports=(report(unreachable=(1, 2), held=False),), lost_volumes=lost)
     )
