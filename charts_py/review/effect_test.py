@@ -45,7 +45,8 @@ def test_refusal_never_advises_deleting_an_object_that_holds_data(kind, field):
 
 def test_refusal_advises_deleting_an_object_that_holds_no_data():
     detail = verdict_of(service(None), service("None")).detail
-    assert detail.endswith("first: kubectl delete service web -n shop --timeout=5m --context CONTEXT")
+    command = "kubectl delete service web -n shop --timeout=5m --context CONTEXT"
+    assert detail.endswith(f"delete the object first: {command}")
 
 
 @pytest.mark.parametrize(
