@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Final
 
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.argocd.application import IN_CLUSTER, IN_CLUSTER_SERVER
 from charts_py.contract.labels import ARGOCD_SECRET
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.records import frozen_record
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Cluster:
     """A registered cluster, without its credentials."""
 

@@ -28,7 +28,6 @@ from charts_py.contract.accessors import mapping, mappings, text, texts, value_a
 from charts_py.contract.argocd.application import RESOURCES_FINALIZER
 from charts_py.contract.labels import ARGOCD_SECRET
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.records import frozen_record
 from charts_py.inputs.yaml_errors import YamlError
 from charts_py.inputs.yaml_loader import load_value
 
@@ -62,7 +61,7 @@ class GitRepository(Protocol):
     def read(self, paths: Sequence[str]) -> Mapping[str, bytes]: ...
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Expansion:
     """The Applications of an ApplicationSet, and the limits of what they show."""
 

@@ -8,8 +8,6 @@ import re
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from charts_py.contract.records import frozen_record
-
 _PREFIX: Final = "placeholder-"
 
 PULL_REQUEST_LABELS: Final = {
@@ -48,7 +46,7 @@ class OpenParameters(dict[str, Any]):
         return placeholder(key)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Unevaluated:
     """A part of an ApplicationSet whose effect the generated Applications do not show."""
 

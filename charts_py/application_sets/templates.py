@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, Final
 
 from charts_py.application_sets import go_templates
 from charts_py.application_sets.errors import InvalidApplicationSetError, UnsupportedApplicationSetError
 from charts_py.application_sets.placeholders import Assumptions, OpenParameters
-from charts_py.contract.records import frozen_record
 
 __all__ = ["InvalidApplicationSetError", "Parameters", "Renderer", "UnsupportedApplicationSetError"]
 
@@ -21,7 +21,7 @@ _OPAQUE_KEYS: Final = frozenset({"annotations", "helm", "info", "kustomize", "pl
 """Fields that do not decide which source is synced where, and that can hold the templates of other tools."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Renderer:
     """Fills templates with parameters."""
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 from typing import Final
@@ -17,7 +18,6 @@ from charts_py.causes.setting_changes import ABSENT, SettingChange
 from charts_py.contract import labels
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.contract.repository import APP
 from charts_py.inputs.git import read_file
 from charts_py.review.model import Verdict
@@ -32,7 +32,7 @@ _MAX_LINES_PER_FILE: Final = 3
 """If more lines of one file are equally likely, only the file is named."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ChangedWords:
     """What one change does to an object."""
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
 from charts_py.causes.setting_changes import ABSENT, SettingChange, diff_settings
 from charts_py.contract.accessors import mapping, mappings, value_at
 from charts_py.contract.grouping import group_by
-from charts_py.contract.records import frozen_record
 from charts_py.contract.repository import APP_VALUES
 from charts_py.fleet.problem import format_path
 from charts_py.fleet.raw_file import RawFleetFile
@@ -17,7 +17,7 @@ from charts_py.inputs.positions import Mark, Node
 from charts_py.validation.finding import Cause, cause_at
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class FleetVersions:
     """Both versions of one fleet file."""
 

@@ -7,9 +7,9 @@ setting, and it is faster.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from typing import Any, Final
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.repository import APP_VALUES
 from charts_py.inputs.positions import KeyPath, Mark, Node
 
@@ -19,7 +19,7 @@ ABSENT: Final = object()
 _REGIONS: Final = ("regions",)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class SettingChange:
     """A setting that was added, removed or changed."""
 

@@ -9,10 +9,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Final, Literal, NamedTuple
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import AWS_ROLE, UUID
 
 
@@ -23,7 +22,7 @@ class NodeLabel(NamedTuple):
     value: str
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ObjectStore:
     """An object storage service, which holds Velero backups and PostgreSQL archives."""
 
@@ -78,7 +77,7 @@ class TokenEndpoint(NamedTuple):
     port: int
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class IdentityMethod:
     """A way to give a pod a cloud identity without a stored key."""
 
@@ -119,7 +118,7 @@ AKS_IDENTITY: Final = IdentityMethod(
 )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Cloud:
     """The provider of a cluster's nodes. Most defaults also apply to on-premises clusters."""
 

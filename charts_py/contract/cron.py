@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
 from datetime import date, timedelta
 from functools import cache
 from itertools import pairwise
 from typing import Final
-
-from charts_py.contract.records import frozen_record
 
 _DESCRIPTORS: Final = {
     "@hourly": "0 * * * *",
@@ -27,7 +26,7 @@ _CALENDAR_CYCLE_DAYS: Final = 28 * 365 + 7
 """Dates fall on the same weekdays again after 28 years."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Cron:
     """The values that each field of a cron expression matches."""
 

@@ -7,13 +7,13 @@ those that only fleet files have, and `FleetRegion` is one entry of a fleet file
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, ClassVar, Final
 
 from charts_py.contract import names
 from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.clouds import CLOUDS, S3, Cloud, Provider
 from charts_py.contract.processes.backup_drill import BackupDrill
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import (
     DNS_LABEL,
     DNS_NAME,
@@ -82,7 +82,7 @@ def _endpoint_rule(key: str) -> CelRule:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class RegionSettings:
     """Settings that `defaults` can set for all regions and that a region can override."""
 
@@ -198,7 +198,7 @@ class RegionSettings:
         return is_requested and self.service_mesh.enabled
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class FleetSettings(Additions, RegionSettings):
     """Settings of a region in a fleet file."""
 
@@ -267,7 +267,7 @@ class FleetSettings(Additions, RegionSettings):
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class FleetRegion(FleetSettings):
     """A region: one Kubernetes cluster. Its settings override `defaults`."""
 

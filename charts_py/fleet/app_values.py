@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import dataclasses
+from dataclasses import dataclass
 from typing import Any, TypeVar
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP_VALUES
 from charts_py.fleet.merge import setting_path
@@ -22,7 +22,7 @@ class ValuesError(FleetError):
     """The `values` of a region do not fit the app's dataclass."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ValuesOrigin:
     source: SourceFile
     root: Node

@@ -7,13 +7,12 @@ values. Only the rules about the mapping that contained the value are skipped.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Any
 
 from charts_py.contract.accessors import sequence, value_at
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import FleetSettings
 from charts_py.contract.schema.json_schema import json_schema
 from charts_py.contract.schema.load import load
@@ -33,7 +32,7 @@ from charts_py.fleet.yaml_reader import YamlDocument
 from charts_py.inputs.positions import KeyPath, Node
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class FleetSource:
     """A valid fleet file, and the environment that it describes."""
 

@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from charts_py.contract.accessors import text
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.merge import setting_path
@@ -14,7 +13,7 @@ from charts_py.fleet.problem import Problem, format_path
 from charts_py.inputs.positions import KeyPath
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _Claim:
     """A region's use of something that must be unique in the fleet."""
 

@@ -8,13 +8,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
 from charts_py.contract import path_checks
 from charts_py.contract.image_reference import Image
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import DNS_LABEL, IMAGE
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet.check import FleetSource
@@ -32,7 +31,7 @@ _FORM: Final = "NAME: {image: REPOSITORY:TAG}"
 _PIN_FORM: Final = "REGION: {image: REPOSITORY:TAG}"
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ImageEntry:
     """One image of a team."""
 
@@ -48,7 +47,7 @@ class ImageEntry:
         return Image.parse(self.reference).name
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ImageFile:
     """The images of one namespace in one environment."""
 

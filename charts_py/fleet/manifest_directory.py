@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from charts_py.contract import path_checks
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import DNS_LABEL
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet import kustomize
@@ -34,7 +33,7 @@ _DOCUMENTATION: Final = re.compile(
 _CLOUD_REGION: Final = re.compile(r"[a-z-]*-(north|south|east|west|central)+-?[0-9]+")
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ManifestDocument:
     """One custom manifest, and the position at which it is defined."""
 
@@ -49,7 +48,7 @@ class ManifestDocument:
     """The outermost directory around the file that is not a region's, or "" if there is none."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _Scope:
     region: str = ""
     namespace: str = ""
@@ -90,7 +89,7 @@ def list_directory(directory: Path, problems: list[Problem]) -> list[Path]:
     return [entry for entry in entries if entry not in broken]
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class DirectoryReader:
     """Reads the manifests below a directory, and appends every error to `problems`."""
 

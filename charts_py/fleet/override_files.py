@@ -7,12 +7,11 @@ key `argocd.layers.LAYER.overrides`, so other code reads both from the environme
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
 from charts_py.contract import path_checks
-from charts_py.contract.records import frozen_record
 from charts_py.contract.repository import OVERRIDES
 from charts_py.contract.settings.delivery import LayerSettings
 from charts_py.fleet.check import FleetSource
@@ -25,7 +24,7 @@ from charts_py.fleet.yaml_reader import MAX_FILE_BYTES, YamlDocument, read_yaml
 OVERRIDES_DIR: Final = Path(OVERRIDES).name
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class OverrideFile:
     """The file with the overrides of one layer in one environment. It does not have to exist."""
 

@@ -6,11 +6,11 @@ import json
 import re
 import unicodedata
 from collections.abc import Iterable
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.records import frozen_record
 from charts_py.inputs.positions import KeyPath, Mark
 from charts_py.inputs.text import UNICODE_SPACES
 
@@ -33,7 +33,7 @@ _MAX_QUOTED_LENGTH = 80
 """How much of a long value is quoted."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Problem:
     """One error or warning in a fleet file."""
 
@@ -112,7 +112,7 @@ class FleetError(UserError):
         return {"count": len(self.problems), "problems": shown}
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class SourceFile:
     """The name and lines of a file, from which problems with a source excerpt are created."""
 

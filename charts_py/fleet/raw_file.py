@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from charts_py.contract.accessors import mapping, mappings
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import KUBERNETES
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.settings.waiver import Waiver
@@ -18,7 +18,7 @@ from charts_py.inputs.positions import Node
 _WAIVER_KEYS = {"rule", "object", "reason", "expires"}
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class RawFleetFile:
     root: Node
     regions: tuple[str, ...]

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, Final
 
 from charts_py.contract import names
@@ -19,7 +20,6 @@ from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.clouds import LOAD_BALANCER_GUIDE
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.contract.settings.checks import CHECKS, chart_names
 from charts_py.contract.settings.images import IMAGES
@@ -92,7 +92,7 @@ def _at_setting(file: FleetSource, region: Region, setting: tuple[str, ...], mes
     return file.problem(setting_path(file.root, region.position, setting), message)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class StoreFacts:
     """What the generated manifests of a region say about its replica store."""
 
@@ -154,7 +154,7 @@ def _may_be_public(region: Region) -> bool:
     return network.dwcp_balancer == "private" and network.dwcp_balancer_class is None
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _Sender:
     """A host or region that connects to a DWCP gateway, and its place in the fleet file."""
 

@@ -15,7 +15,6 @@ from typing import Any, Final, NamedTuple, NoReturn
 import yaml
 
 from charts_py.contract import accessors
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.yaml_scalar import resolve_scalar
 from charts_py.fleet.problem import Problem, SourceFile, quoted
 from charts_py.inputs.complete_yaml import merged_entries
@@ -43,7 +42,7 @@ lacks.
 _FORBIDDEN_CHARACTER = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff\ufeff\ufffe\uffff]")
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class YamlDocument:
     source: SourceFile
     root: Node | None

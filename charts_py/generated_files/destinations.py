@@ -8,14 +8,13 @@ the Argo CD hub define the mapping. For regions without a hub, the fleet file de
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from functools import cache, cached_property
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.contract.repository import ARGOCD, INSTALL, layer_directory, path_in_region
 from charts_py.generated_files.argocd_files import instance_of, is_argocd_file, is_rollout_file
 from charts_py.resources.argocd.deployed import HUB, Deployed
@@ -29,7 +28,7 @@ class TargetCluster(NamedTuple):
     cluster: str
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Revision:
     """The destinations of the generated manifests in one version: before or after a change."""
 
@@ -84,7 +83,7 @@ class Revision:
         return application is None or self.deployed.can_prune(application, identity)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Destinations:
     """The cluster of each layer directory before and after a change."""
 

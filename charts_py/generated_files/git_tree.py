@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from functools import cache, cached_property
 from pathlib import Path
 from typing import Final
@@ -11,7 +12,6 @@ from charts_py.contract import path_checks
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.records import frozen_record
 from charts_py.contract.repository import ARGOCD, GENERATED
 from charts_py.inputs.documents import is_manifest_file, parse_objects
 from charts_py.inputs.git import read_at_commit, read_file, read_output, start_git
@@ -19,7 +19,7 @@ from charts_py.inputs.git import read_at_commit, read_file, read_output, start_g
 _OUTPUT_DIRS: Final = (GENERATED, ARGOCD)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ChangedFile:
     """Both versions of a generated file.
 

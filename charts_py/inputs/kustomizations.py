@@ -12,7 +12,6 @@ from typing import Any, Final
 
 from charts_py.contract import path_checks
 from charts_py.contract.accessors import mappings, text, walk
-from charts_py.contract.records import frozen_record
 from charts_py.inputs.text import read_limited
 from charts_py.inputs.yaml_loader import load_documents
 
@@ -48,7 +47,7 @@ Reader = Callable[[str], bytes | None]
 """Returns the content of a file, or None if the path is not a file."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Entry:
     """A string in a field in which kustomize accepts a path."""
 

@@ -17,7 +17,6 @@ from typing import Any, Final
 import yaml
 
 from charts_py.contract.manifest import MAX_DEPTH
-from charts_py.contract.records import frozen_record
 from charts_py.inputs.complete_yaml import CompleteReader
 from charts_py.inputs.positions import Mark, Node
 from charts_py.inputs.simple_yaml import NextEvent, NotSimpleError, read_simple
@@ -41,7 +40,7 @@ _SURROGATE_PAIR: Final = re.compile(r"\\\\|(\\u[dD][89abAB][0-9a-fA-F]{2}\\u[dD]
 """Also matches an escaped backslash, so that the text after it is not taken for an escape."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Document:
     """One document of a file, or one item of a `List`."""
 

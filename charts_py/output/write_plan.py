@@ -7,18 +7,17 @@ deletes only the files that it generated there.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Literal
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.records import frozen_record
 from charts_py.contract.repository import chart_directory
 from charts_py.output.file_names import check_case
 from charts_py.output.index import INDEX_NAME, OUTPUT_DIR_INDEX, is_index, is_valid_path, parse_index
 from charts_py.output.ownership import has_header, identifies_itself, is_generated
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class OutputDirState:
     """The state of an output directory on disk. Paths are relative to it and use `/` as the separator."""
 
@@ -37,7 +36,7 @@ class OutputDirState:
     temporary: tuple[str, ...] = ()
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Difference:
     """A path at which the files on disk differ from the generated manifests."""
 
@@ -46,7 +45,7 @@ class Difference:
     kind: Literal["missing", "changed", "left-over"]
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class WritePlan:
     """The changes that bring an output directory to its desired state. Paths are relative to it."""
 

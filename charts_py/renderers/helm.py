@@ -6,11 +6,11 @@ import json
 import posixpath
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from charts_py.application_sets import placeholders
 from charts_py.contract.accessors import mappings, text
-from charts_py.contract.records import frozen_record
 from charts_py.inputs.credential_patterns import ENCRYPTED_PLACEHOLDER
 from charts_py.renderers import helm_secrets
 from charts_py.renderers.cache import Cache
@@ -25,7 +25,7 @@ _MAX_RELEASE_LENGTH: Final = 53
 _VALUES_FLAG: Final = "--values="
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class FileFlag:
     """A flag that ends with the path of a staged file."""
 

@@ -10,11 +10,10 @@ import os
 import struct
 import sys
 from collections.abc import Sequence
+from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from typing import Final
-
-from charts_py.contract.records import frozen_record
 
 # These system call numbers are the same on x86, Arm, RISC-V, PowerPC and s390.
 _CREATE_RULESET: Final = 444
@@ -49,7 +48,7 @@ TCP_VERSION: Final = 4
 """Linux 6.7 added the restriction of TCP."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Access:
     """The files and directories that remain accessible. Each of them can be read."""
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.records import frozen_record
 from charts_py.inputs.positions import KeyPath
 from charts_py.inputs.yaml_loader import Document, load_documents
 from charts_py.renderers.errors import BrokenSourceError
@@ -43,7 +43,7 @@ class RepeatedKey(NamedTuple):
     key: str
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class UnreadInput:
     """An input without which a source was rendered. A change to it is not evaluated."""
 
@@ -58,7 +58,7 @@ class UnreadInput:
         return cls(path=path, digest=hashlib.sha256(content).hexdigest(), reason=reason)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Rendering:
     objects: tuple[RenderedObject, ...]
     may_be_random: bool = False

@@ -6,11 +6,10 @@ import json
 import posixpath
 import re
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final, Literal
 
 from charts_py.contract.accessors import text
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.setting import setting
 from charts_py.inputs.kustomizations import FILE_NAMES
 from charts_py.renderers.errors import NotRenderedError
@@ -22,7 +21,7 @@ Renderer = Literal["kustomize", "helm"]
 _PATH_SEPARATOR: Final = re.compile(r"""(?:\\.|[\s"'=,;])+""")
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class PluginSettings:
     """A config management plugin that only runs kustomize or Helm."""
 

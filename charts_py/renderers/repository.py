@@ -9,7 +9,7 @@ import tempfile
 import zipfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, Self
@@ -17,7 +17,6 @@ from typing import Any, Final, Self
 from charts_py.contract import path_checks
 from charts_py.contract.accessors import text
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.records import frozen_record
 from charts_py.inputs.git import run_git
 from charts_py.inputs.kustomizations import FILE_NAMES
 from charts_py.renderers import chart, helm, helm_secrets, kustomize
@@ -39,7 +38,7 @@ from charts_py.renderers.value_files import ValueFile, file_parameters, value_fi
 NO_FILES: Final = Tree((), lambda _: None)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Inputs:
     """The files of a revision that a source can read."""
 
@@ -48,7 +47,7 @@ class Inputs:
     """Why the source may read other files too."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _StagedChart:
     """The copy of a chart that all its Applications share."""
 

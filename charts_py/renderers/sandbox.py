@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from charts_py.contract.records import frozen_record
 from charts_py.renderers import landlock, process
 from charts_py.renderers.error_output import Input, error_message
 from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
@@ -41,7 +41,7 @@ _LIBRARIES: Final = (
 _SYSTEM_DATA: Final = (Path("/etc/ld.so.cache"), Path("/usr/share/zoneinfo"))
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Sandbox:
     """Everything that one rendering may use."""
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, text, texts
 from charts_py.contract.merge_patch import merge_patch
-from charts_py.contract.records import frozen_record
 from charts_py.contract.version_order import version_numbers
 from charts_py.inputs.kustomizations import FILE_NAMES
 from charts_py.renderers.errors import BrokenSourceError
@@ -37,7 +37,7 @@ class SourceType(StrEnum):
     PLUGIN = "plugin"
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Request:
     """One source of an Application, with everything else that affects its rendering."""
 
@@ -73,7 +73,7 @@ class Request:
         return _VARIABLE.sub(lambda match: variables.get(match[1] or match[2] or match[3], ""), value)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Source:
     """A source as the repo-server sees it."""
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Any, Final, Literal
 
 from charts_py.contract.accessors import entry_names
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.quantity import parse_quantity
 from charts_py.inputs.positions import KeyPath
 
@@ -18,7 +18,7 @@ _QUANTITY: Final = re.compile(
 )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Change:
     """One value that differs. `op`, `pointer` and `new` form a JSON Patch operation (RFC 6902)."""
 

@@ -15,7 +15,6 @@ from typing import Any, Final, NamedTuple, Protocol
 from charts_py.contract.accessors import value_at, walk_mappings
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
-from charts_py.contract.records import frozen_record
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.inputs.positions import KeyPath
 from charts_py.review.change import Change, Operation
@@ -129,7 +128,7 @@ class SyncNote(NamedTuple):
     """Whether no sync applies the change."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ObjectReview:
     """An object before and after the change. It can contain secrets, unlike a `Verdict`.
 
@@ -278,7 +277,7 @@ class ObjectReview:
         return all(old[key] is new[key] for key in old if key != "metadata")
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Verdict:
     """The effect and risks of a change to one object, for all clusters in which they are the same."""
 
@@ -334,7 +333,7 @@ class Verdict:
         return object_diff(self.old, self.new, self.context_lines)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class OtherFile:
     """A file that differs although no verdict covers it."""
 
@@ -365,7 +364,7 @@ class FileState(StrEnum):
     NOT_EVALUATED = "not evaluated"
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ChangedFile:
     """A changed file of an Argo CD repository, with its one state."""
 
@@ -390,7 +389,7 @@ class ChartUpdate(NamedTuple):
     location: str
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Report:
     """Everything that differs between two versions of the generated manifests."""
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Generator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from msgspec import structs
@@ -16,7 +16,6 @@ from charts_py.charts.manifests import HelmCall, synthesize
 from charts_py.charts.region import ArgoCdChart, RegionApp, empty_app, rules_of
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP, ARGOCD, USER_COMPONENT
 from charts_py.fleet.custom_manifests import MANIFESTS_DIR
@@ -47,7 +46,7 @@ _SWITCH_INTERVAL_SECONDS: Final = 0.0002
 """About one call to Node. With Python's default of 5 ms, each call would wait that long for the GIL."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class BuildResult:
     """The files and objects of one output directory: a region, or `argocd/`.
 

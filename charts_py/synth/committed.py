@@ -11,13 +11,12 @@ two commits leaves no trace. Outside a Git repository, the files on disk stand i
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from charts_py.contract import names
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.records import frozen_record
 from charts_py.contract.repository import is_moved_copy, path_in_region
 from charts_py.inputs import git
 from charts_py.output.canonical import provenance_header
@@ -29,7 +28,7 @@ from charts_py.synth.grant_history import GrantHistory, read_grant_history
 from charts_py.synth.role_history import CommittedRole, read_role_history
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Committed:
     """What the clusters may run when the next commit reaches them."""
 
@@ -47,7 +46,7 @@ class Committed:
     """The PostgreSQL roles of `add_database`, by `Region.path`."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _History:
     """The versions that can have records for the next commit."""
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import datetime
 import operator
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
@@ -15,7 +15,6 @@ from charts_py.contract.argocd import objects as argo
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.program.workers import parallel_map
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD, FORGOTTEN_FILE, GENERATED, path_in_region
 from charts_py.contract.settings.delivery import REPOSITORY_ROOT
@@ -49,7 +48,7 @@ if TYPE_CHECKING:
     from charts_py.synth.builder import BuildResult
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Tree:
     """The generated files of a whole fleet, in memory, with the results of their validation."""
 
@@ -71,7 +70,7 @@ class Tree:
     """The distinct `cdk8s.Helm` calls of all regions."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _BuiltFleet:
     """The built regions, in the forms that the later steps need."""
 
@@ -99,7 +98,7 @@ class _BuiltFleet:
         return objects
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _ArgoCdOutput:
     files: Mapping[str, bytes] = field(default_factory=dict)
     findings: list[Finding]

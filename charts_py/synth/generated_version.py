@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import lru_cache, partial
 from pathlib import Path
 from typing import Final
@@ -12,7 +12,6 @@ from typing import Final
 from charts_py.contract import path_checks
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.records import frozen_record
 from charts_py.contract.repository import ARGOCD, FORGOTTEN_FILE, GENERATED
 from charts_py.generated_files.argocd_files import is_argocd_file, parse_deployed
 from charts_py.inputs import git
@@ -25,7 +24,7 @@ _COUNT: Final = re.compile(rb"^\d{1,9}(?=\s*$)", re.MULTILINE)
 _Reader = Callable[[Sequence[str]], Sequence[bytes | None]]
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Version:
     """The generated files of one commit."""
 

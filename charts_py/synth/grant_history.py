@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from charts_py.contract import names
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.records import frozen_record
 from charts_py.generated_files import access_grants
 from charts_py.generated_files.access_grants import Grant, Owner, State
 from charts_py.inputs.documents import parse_objects
@@ -19,13 +18,13 @@ from charts_py.resources.argocd.layers import RegionLayer
 from charts_py.synth.generated_version import Version, read_commit
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class GrantFile:
     manifest: Manifest
     content: bytes
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class CommittedGrant:
     grant: Grant
     owner: Owner
@@ -33,7 +32,7 @@ class CommittedGrant:
     files: Sequence[GrantFile] = ()
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class GrantHistory:
     """The grants before the next commit. The mappings are keyed by `Region.path`."""
 

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.waivers import utc_today
 
 if TYPE_CHECKING:
@@ -24,7 +23,7 @@ HelmReviewer = Callable[[Path, Sequence["HelmCall"], Sequence["Waiver"]], list[s
 """Returns warnings about the values of the app's Helm releases."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Request:
     """The options of one synth run."""
 

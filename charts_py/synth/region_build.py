@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Generator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -12,7 +12,6 @@ from charts_py.causes.attribution import with_app_cause, with_app_causes
 from charts_py.charts.startup import is_cdk8s_loaded
 from charts_py.contract import names, path_checks
 from charts_py.contract.program.workers import parallel_map
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP, GENERATED
 from charts_py.resources import federation
@@ -34,7 +33,7 @@ _NO_RUNTIME: Final = (
 )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class RegionResult:
     built: BuildResult
     findings: list[Finding]

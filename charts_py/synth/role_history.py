@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from charts_py.contract.accessors import value_at
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.contract.repository import GENERATED, path_in_region
 from charts_py.inputs.documents import parse_objects
 from charts_py.output import generator_version
@@ -19,7 +19,7 @@ from charts_py.synth.generated_version import Version
 _LAST_WITHOUT_DISABLING: Final = "3.6.0"
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class CommittedRole:
     region: str
     """`ENVIRONMENT/REGION`."""

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from charts_py.contract.grouping import group_by
-from charts_py.contract.records import frozen_record
 from charts_py.synth.warning_text import without_positions
 from charts_py.validation.finding import Finding
 from charts_py.validation.warning_summary import count_distinct, summary_lines, warning_lines
@@ -22,7 +21,7 @@ History = Mapping[str, int]
 """A number for the digest of each warning. A warning that first appeared in a later run has a higher one."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _Entry:
     text: str
     appeared: int

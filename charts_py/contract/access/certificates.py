@@ -14,7 +14,6 @@ from typing import Final, Literal, cast, get_args
 
 from charts_py.contract import names
 from charts_py.contract.external import ExternalObject
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 
 CLUSTER_DOMAIN: Final = "cluster.local"
@@ -31,7 +30,7 @@ OPERATOR: Final = "operator"
 """The `owner` of the Secrets that the NovaCron operator creates at run time."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class CertificateRequest:
     """A certificate to issue for a workload, which uses it both as a server and as a client.
 

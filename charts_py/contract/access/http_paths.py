@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
 from typing import Final, Literal
-
-from charts_py.contract.records import frozen_record
 
 METRICS: Final = "/metrics"
 """Metrics in the Prometheus text format, on the metrics port of every workload."""
@@ -112,7 +111,7 @@ require the admin role.
 """
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ApiRoute:
     """A route of the regional API. In `path`, `{name}` matches one segment and `{name:any}` one or more."""
 

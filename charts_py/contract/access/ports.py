@@ -7,17 +7,17 @@ definitions. `flows.py` defines who may connect to each port.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final, Literal
 from urllib.parse import SplitResult
 
 from charts_py.contract import labels, names
 from charts_py.contract.access import http_paths
-from charts_py.contract.records import frozen_record
 
 Protocol = Literal["TCP", "UDP"]
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Port:
     name: str
     """The name that Services and monitors refer to. It has at most 15 characters."""
@@ -67,7 +67,7 @@ def url_port(url: SplitResult) -> int:
     return url.port or (443 if url.scheme == "https" else 80)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class PortGuard:
     """The security properties of a port, as text for the documentation."""
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.setting import setting
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class BackupDrill:
     """Monthly restore test.
 
@@ -23,7 +23,7 @@ class BackupDrill:
 UNFINISHED_MESSAGE: Final = "the restore test is still running, or was stopped before it reported a result"
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class BackupDrillResult:
     """The result of a restore test. The ConfigMap `names.DRILL` stores it until the next test."""
 

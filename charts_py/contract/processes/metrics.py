@@ -5,16 +5,16 @@ The exporting code, alerts, dashboards, autoscalers and `docs/reference/metrics.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from functools import partial
 from typing import Final, Literal
 
 from charts_py.contract import names
-from charts_py.contract.records import frozen_record
 
 Kind = Literal["counter", "gauge", "histogram"]
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Metric:
     app: str
     """The `app` label of the workload that exports the metric."""

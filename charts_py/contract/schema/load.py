@@ -9,10 +9,10 @@ from __future__ import annotations
 import dataclasses
 import typing
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.cel import compile_rule
 from charts_py.contract.schema.json_schema import field_types, strip_optional
 from charts_py.contract.schema.setting import declared_rules, setting_keys
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 S = TypeVar("S", bound="DataclassInstance")
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class RuleViolation:
     path: tuple[str | int, ...]
     """Path of the offending setting, as keys in the file and list indexes."""

@@ -10,11 +10,9 @@ from __future__ import annotations
 import dataclasses
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import MISSING, field
+from dataclasses import MISSING, dataclass, field
 from functools import cache
 from typing import TYPE_CHECKING, Any, TypeVar, dataclass_transform
-
-from charts_py.contract.records import frozen_record
 
 if TYPE_CHECKING:
     from charts_py.contract.settings.conditions import Use
@@ -25,7 +23,7 @@ _ACRONYMS = {"url": "URL", "cidrs": "CIDRs"}
 _Settings = TypeVar("_Settings")
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Condition:
     """A condition without which a setting has no effect. Synth's warning and the reference derive from it."""
 
@@ -40,7 +38,7 @@ class Condition:
     """Whether one region without the effect gets the warning, even if other regions use the same value."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class SettingInfo:
     """The metadata of a setting, apart from its type. All limits are inclusive."""
 
@@ -72,7 +70,7 @@ class SettingInfo:
         return f"{self.doc} It applies only if {conditions}." if conditions else self.doc
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class CelRule:
     """A validation rule that involves several fields of one class."""
 
@@ -98,9 +96,9 @@ def optional(doc: str, default_text: str | None = None, **info: Any) -> Any:
 def settings_class(cls: type[_Settings]) -> type[_Settings]:
     """Create a frozen, keyword-only dataclass. Use this for a public class that has a required setting.
 
-    Under `@frozen_record`, type checkers take every call of `setting` for a default value.
+    Under `@dataclass`, type checkers take every call of `setting` for a default value.
     """
-    return frozen_record(cls)
+    return dataclass(frozen=True, kw_only=True)(cls)
 
 
 def setting_info(declared: dataclasses.Field[Any]) -> SettingInfo:

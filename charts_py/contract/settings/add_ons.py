@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, Final
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import CHART_REPOSITORY, SEMVER
 from charts_py.contract.schema.setting import optional, setting
 from charts_py.contract.settings import conditions
@@ -14,7 +14,7 @@ VALUES: Final = "values"
 """The key of a chart's Helm values. Nulls below it are preserved when settings are merged."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class AddOnSettings:
     """Installation settings of one add-on."""
 
@@ -48,7 +48,7 @@ def _add_on(doc: str, *, needed_by: str) -> Any:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class AddOns:
     """Add-ons that Argo CD installs when the region's other settings need them."""
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from dataclasses import dataclass
 from typing import Any, Final
 
 from charts_py.contract.manifest import ObjectId, qualified_kind
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import DNS_NAME, LABEL_VALUE
 from charts_py.contract.schema.setting import setting
 from charts_py.contract.settings import conditions
@@ -27,7 +27,7 @@ def patch_keys(patches: Collection[str], target: ObjectId) -> list[str]:
     return [key for key in keys if key in patches]
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class PodAdditions:
     """Settings that are added to pods. A value in one of your own manifests takes precedence."""
 
@@ -53,7 +53,7 @@ class PodAdditions:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Pods(PodAdditions):
     """Settings that are added to all pods, with overrides for individual NovaCron workloads."""
 
@@ -70,7 +70,7 @@ class Pods(PodAdditions):
     operator: PodAdditions = setting("Overrides for the operator pods.", default_factory=PodAdditions)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Additions:
     """Labels, annotations, pod settings and patches for the objects of a region."""
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Any, Final
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.setting import setting
 from charts_py.contract.settings import conditions
 
@@ -42,7 +42,7 @@ def _retention_days(default: int) -> Any:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class HourlyBackup:
     """The most frequent backup."""
 
@@ -50,7 +50,7 @@ class HourlyBackup:
     retention_days: int = _retention_days(7)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class DailyBackup:
     """The backup that the region's own bucket retains for longer."""
 
@@ -58,7 +58,7 @@ class DailyBackup:
     retention_days: int = _retention_days(30)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class CrossRegionBackup:
     """The backup in a distant bucket."""
 
@@ -66,7 +66,7 @@ class CrossRegionBackup:
     retention_days: int = _retention_days(90)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class BackupSchedules:
     """Start times and retention of the Velero schedules."""
 

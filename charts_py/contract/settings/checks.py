@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final, Literal
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.rule_aliases import current_rule_id
 from charts_py.contract.schema.setting import optional, setting
 
@@ -15,7 +15,7 @@ CHECKS: Final = "checks"
 Level = Literal["error", "warning", "ignore"]
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ChartChecks:
     """Severity of validation findings about the objects of one chart."""
 
@@ -25,7 +25,7 @@ class ChartChecks:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Checks:
     """Severity of validation findings about your own objects.
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from charts_py.contract.records import frozen_record
+from dataclasses import dataclass
+
 from charts_py.contract.schema.patterns import QUANTITY
 from charts_py.contract.schema.quantity import canonical
 from charts_py.contract.schema.setting import optional, setting, settings_class
@@ -16,7 +17,7 @@ class Compute:
     memory: str = setting("Memory request, such as `512Mi` or `32Gi`.", pattern=QUANTITY)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Limits:
     """Resource limits of a container."""
 

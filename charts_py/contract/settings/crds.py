@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import ClassVar, Literal
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import RegionSettings
 from charts_py.contract.schema.patterns import REGION_NAME, SEMVER
 from charts_py.contract.schema.setting import CelRule, optional, setting
@@ -16,7 +16,7 @@ Management = Literal["GitOps", "Operator"]
 Topology = Literal["Mesh", "HubAndSpoke", "Hierarchy"]
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ClusterMonitoring:
     """Observability features. Each requires its add-on in the region's cluster."""
 
@@ -30,7 +30,7 @@ class ClusterMonitoring:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ClusterMesh:
     """Service mesh."""
 
@@ -39,7 +39,7 @@ class ClusterMesh:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class NovaCronClusterSpec:
     """Desired state of a NovaCron platform with one or more regions."""
 
@@ -82,7 +82,7 @@ class NovaCronClusterSpec:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class NovaCronRegionSpec(RegionSettings):
     """Desired state of one region, with all defaults applied."""
 
@@ -106,7 +106,7 @@ class NovaCronRegionSpec(RegionSettings):
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class FederationPeer(Peer):
     """A region that takes part in a DWCPFederation."""
 
@@ -118,7 +118,7 @@ class FederationPeer(Peer):
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class DWCPFederationSpec:
     """Regions that exchange data over DWCP, and the links between them."""
 

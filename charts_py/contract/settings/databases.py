@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import ClassVar
 
 from charts_py.contract import third_party
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import DNS_NAME, IMAGE, QUANTITY, REGION_NAME, SINGLE_LINE, UTC_TIME
 from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
 from charts_py.contract.settings import conditions
@@ -14,7 +14,7 @@ from charts_py.contract.settings.compute import Resources, compute
 from charts_py.contract.settings.platform import Bucket
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class DatabaseVolume:
     """The data volume of each PostgreSQL server."""
 
@@ -28,7 +28,7 @@ class DatabaseVolume:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Postgresql:
     """A PostgreSQL primary and its replicas, run by CloudNativePG behind PgBouncer."""
 
@@ -131,7 +131,7 @@ class Archive:
     upgraded_to: int | None = optional("The region's `postgresql.upgradedTo`.")
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Redis:
     """A Redis Cluster for caching, run by the Opstree Redis operator."""
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, ClassVar, Final, Literal
 
 from charts_py.contract import names
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import (
     CLUSTER_ADDRESS,
     DNS_LABEL,
@@ -28,7 +28,7 @@ REPOSITORY_ROOT: Final = "."
 """The value of `argocd.folder` for a fleet at the root of its Git repository."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class LayerSettings:
     """Settings for the Applications and the AppProject of one layer or team."""
 
@@ -48,7 +48,7 @@ class LayerSettings:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ArgoCd:
     """How Argo CD deploys the generated manifests."""
 

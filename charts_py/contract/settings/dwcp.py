@@ -5,9 +5,9 @@ The fleet file, the CRDs, the agents' ConfigMap and the agent's configuration lo
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import ClassVar, Literal
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import (
     CIDR,
     DNS_LABEL,
@@ -31,7 +31,7 @@ def quorum(nodes: int) -> int:
     return nodes // 2 + 1
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Amst:
     """Adaptive multi-stream transport."""
 
@@ -60,7 +60,7 @@ class Amst:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Hde:
     """Hierarchical data encoding."""
 
@@ -76,7 +76,7 @@ class Hde:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Acp:
     """Size of a region's etcd cluster."""
 
@@ -118,7 +118,7 @@ class Acp:
         return quorum(self.nodes)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Networking:
     """How an agent uses the network."""
 
@@ -157,7 +157,7 @@ class Networking:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Dwcp:
     """DWCP (Distributed WAN Communication Protocol) settings."""
 
@@ -230,7 +230,7 @@ class GroupQuota:
     size: str = setting("Disk space that their recovery points may take, such as `500Gi`.", pattern=QUANTITY)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class HostQuota:
     """A `GroupQuota` as an agent reads it."""
 
@@ -238,7 +238,7 @@ class HostQuota:
     size: str = setting("Disk space that their recovery points may take.", pattern=QUANTITY)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class History:
     """Retention policy that the replica store applies to the recovery points of every VM."""
 
@@ -269,7 +269,7 @@ class History:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Scrub:
     """Background verification of the stored recovery points, which detects bit rot."""
 
@@ -301,7 +301,7 @@ class RecoveryGroup:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Recovery:
     """Failover plan for the VMs that are replicated to the region."""
 
@@ -320,7 +320,7 @@ class Recovery:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class AgentConfig:
     """The configuration that an agent reads from its ConfigMap: its settings, its region and its peers.
 

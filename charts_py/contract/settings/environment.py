@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Literal
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import FleetRegion, FleetSettings, Region
 from charts_py.contract.schema.patterns import REGION_NAME, SEMVER
 from charts_py.contract.schema.setting import optional, setting
@@ -15,7 +15,7 @@ from charts_py.contract.settings.images import Images
 from charts_py.contract.settings.waiver import Waiver
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class FleetFile:
     """A fleet file describes one environment and its regions."""
 
@@ -71,7 +71,7 @@ class FleetFile:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Environment:
     """An environment with the defaults merged into its regions. The charts are built from it."""
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import ClassVar, Final, Literal
 
 from charts_py.contract import names, third_party
 from charts_py.contract.image_reference import Image
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import IMAGE_DIGEST, IMAGE_REGISTRY, IMAGE_TAG, SEMVER
 from charts_py.contract.schema.setting import CelRule, optional, setting, setting_keys
 from charts_py.contract.settings import conditions
@@ -15,7 +15,7 @@ ARCHITECTURES: Final = ("amd64", "arm64")
 """The values of `images.architecture`."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ImagePin:
     """Tag and digest of one container image."""
 
@@ -37,7 +37,7 @@ class ImagePin:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Images:
     """Registry, tags and digests of the container images."""
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import ClassVar, Final, Literal
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import AWS_ROLE, DNS_NAME, NODE_GROUP
 from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
 from charts_py.contract.settings import conditions
@@ -41,7 +41,7 @@ class NodeGroup:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Nodes:
     """Node autoscaling and spare capacity."""
 

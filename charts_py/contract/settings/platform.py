@@ -7,10 +7,10 @@ and secret stores.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import ClassVar, Final, Literal
 
 from charts_py.contract import names, third_party
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import (
     AZURE_ACCOUNT,
     BUCKET,
@@ -59,7 +59,7 @@ class Issuer:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Security:
     """Where the certificates of etcd and DWCP come from."""
 
@@ -85,7 +85,7 @@ class Security:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ServiceMesh:
     """Istio service mesh settings."""
 
@@ -117,7 +117,7 @@ class ServiceMesh:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Disks:
     """The disks of NovaCron's StorageClasses."""
 
@@ -162,7 +162,7 @@ class Copies:
     bucket: Bucket = setting("Bucket that stores the other region's cross-region backups.")
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class BackupIdentity:
     """The cloud identities that access the buckets."""
 
@@ -180,7 +180,7 @@ class BackupIdentity:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Backup:
     """Velero backup settings."""
 
@@ -232,7 +232,7 @@ class Backup:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Monitoring:
     """Prometheus settings."""
 
@@ -256,7 +256,7 @@ class Monitoring:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Network:
     """Networks that the NetworkPolicies allow, and the region's external DWCP endpoint."""
 
@@ -334,7 +334,7 @@ class FederatedRegion:
     max_replicas: int = setting("Maximum number of API pods in the region.", minimum=1)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Access:
     """Groups from the cluster's identity provider that get NovaCron's RBAC roles."""
 
@@ -377,7 +377,7 @@ class Prices:
     currency: str = setting("ISO 4217 code of the prices' currency.", default="USD", pattern=CURRENCY)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Dashboards:
     """Dashboards for the region's Grafana."""
 
@@ -392,7 +392,7 @@ class Dashboards:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Traces:
     """Distributed tracing of API requests and transfers."""
 
@@ -481,7 +481,7 @@ class Dns:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class AwsSecretsManager:
     """AWS Secrets Manager."""
 
@@ -507,7 +507,7 @@ class Vault:
     role: str = setting("Vault role that the External Secrets Operator logs in with.", default="novacron")
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Secrets:
     """Secret store from which the External Secrets Operator fills Secrets."""
 

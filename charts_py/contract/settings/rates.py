@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
 from datetime import datetime
 from typing import Final
-
-from charts_py.contract.records import frozen_record
 
 MIN_BITS_PER_SECOND: Final = 1_000_000
 """The lowest bandwidth limit that can be set."""
@@ -37,7 +36,7 @@ def parse_rate(text: str) -> int:
     return bits
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class RateSchedule:
     """A bandwidth limit that depends on the time of day. The first period that contains the time applies."""
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, PERIOD, REGION_NAME, duration_seconds
 from charts_py.contract.schema.setting import optional, setting, settings_class
 
@@ -55,7 +55,7 @@ def matching_entry(
     return next((each for each in entries if each.select.selects(namespace, labels)), None)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ProtectedVMSpec:
     """A KubeVirt VM that is replicated to another region. The operator creates one ProtectedVM per VM."""
 

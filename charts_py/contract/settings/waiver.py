@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import datetime
+from dataclasses import dataclass
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.rule_aliases import current_rule_id
 from charts_py.contract.schema.patterns import DATE, RULE_ID
 from charts_py.contract.schema.setting import setting
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Waiver:
     """A finding that is accepted for a while."""
 

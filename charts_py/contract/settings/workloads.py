@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import ClassVar, Literal
 
 from charts_py.contract import names
 from charts_py.contract.processes import commands
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, KEY_PREFIX, QUANTITY
 from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
 from charts_py.contract.settings import conditions
@@ -45,7 +45,7 @@ class SignOn:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Api:
     """The regional API. An autoscaler sets the number of pods."""
 
@@ -110,7 +110,7 @@ class Api:
         return uses_rollout_analysis(self.strategy)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Volume:
     """A persistent data volume."""
 
@@ -161,7 +161,7 @@ class KeyRight:
         return f"{client}:{self.may}:{self.prefix}"
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Consensus:
     """Pods of the etcd cluster. `dwcp.acp.nodes` sets their number."""
 
@@ -207,7 +207,7 @@ class Consensus:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class AgentVolume:
     """Storage of a DWCP node agent: an ephemeral PVC if `size` is set, otherwise the node's disk."""
 
@@ -244,7 +244,7 @@ class AgentVolume:
         return self.size or self.node_disk
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Agent:
     """Pods of the DWCP node agents."""
 
@@ -268,7 +268,7 @@ class Agent:
     )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Store:
     """The replica store, which keeps the files and VM recovery points that the region receives."""
 

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from typing import Literal
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.version_order import version_numbers
 from charts_py.fleet.suggestions import closest_match
 
 Server = Literal["PostgreSQL", "Redis"]
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Parameter:
     type: str
     unit: str = ""
@@ -30,13 +30,13 @@ class Parameter:
     """Recorded only if `restart` is set."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Mistake:
     name: str
     message: str
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Catalog:
     title: str
     """The server and its version, as the subject of a message."""

@@ -9,7 +9,6 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.access import ports
 from charts_py.contract.processes import metrics
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.resources.monitoring import gateway_metrics, service_levels
 from charts_py.resources.monitoring.gateway_metrics import SERVER_ERROR
@@ -40,7 +39,7 @@ _GATEWAY_UP: Final = select("up", f'job="{gateway_metrics.JOB}"')
 _GATEWAY_WAS_SCRAPED: Final = f"{_GATEWAY_UP} offset {WINDOW} == 1"
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Check:
     """A measurement fails if `value` exceeds `limit`, and is an error if Prometheus lacks the data for it."""
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from charts_py.contract import labels, names
@@ -18,7 +18,6 @@ from charts_py.contract.argocd import objects as argo
 from charts_py.contract.kinds import CLUSTER_SCOPED
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD, INSTALL
 from charts_py.contract.settings.delivery import ArgoCd
@@ -56,7 +55,7 @@ _VELERO_CLEANUP: Final[Manifest] = {
 """The hook with which Velero's chart deletes all Backup objects and its CRDs."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class HelmRelease:
     """A chart with the version and values that a region installs."""
 

@@ -8,14 +8,13 @@ committed files and carries their entries forward.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.contract.repository import application_directories
 from charts_py.resources.argocd.projects import Destination, Grants
 
@@ -29,7 +28,7 @@ RELEASED: Final = "released"
 """The handover of objects from an Application to another one."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class DeployedApplication:
     """An Application that syncs a region's manifests or an add-on chart."""
 
@@ -64,7 +63,7 @@ class DeployedApplication:
         return self.handovers | {ADOPTED} if self.rollout_wave is None else self.handovers
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Deployed:
     """The Applications and AppProjects in one version of `argocd/`."""
 

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 
 from charts_py.contract import names
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.contract.repository import layer_directory
 from charts_py.contract.settings.delivery import LayerSettings
@@ -23,7 +22,7 @@ counts as the layer `app/NAME`.
 """
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class PinnedContent:
     """What a layer has in the commit of its override."""
 
@@ -33,7 +32,7 @@ class PinnedContent:
     application: ArgoApplication | None = None
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class RegionLayer:
     """What one Application syncs to one cluster."""
 

@@ -11,7 +11,6 @@ from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.argocd.application import IN_CLUSTER_SERVER
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.resources.objects import manifest
 
 if TYPE_CHECKING:
@@ -56,7 +55,7 @@ class Destination:
         return {self.field: self.value, "namespace": namespace}
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Grants:
     """What an AppProject allows: namespaced objects by kind and namespace, cluster-scoped objects by name."""
 

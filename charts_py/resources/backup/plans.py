@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.cron import longest_gap, overdue_after, parse_cron
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.contract.settings.backup_schedules import BackupSchedules, CrossRegionBackup
 
@@ -20,7 +19,7 @@ so the first 60 regions each get a different offset.
 """
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class BackupPlan:
     name: str
     cron: str
@@ -37,7 +36,7 @@ class BackupPlan:
         return overdue_after(self.cron)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class BackupPlans:
     hourly: BackupPlan
     daily: BackupPlan

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.patterns import DNS_LABEL
 from charts_py.contract.schema.setting import matches
 from charts_py.resources import rbac
@@ -27,7 +27,7 @@ _MAX_USERNAME_LENGTH: Final = 63
 """PostgreSQL truncates longer names, so two accounts could become one."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Account:
     """A team's account in one service. Raises ValueError for an invalid name."""
 

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from typing import Any, Final, Literal
 
 from charts_py.contract import names
-from charts_py.contract.records import frozen_record
 
 WINDOW: Final = "$__rate_interval"
 """The window of rate queries. Grafana derives it from the displayed time range and the scrape interval."""
@@ -26,7 +25,7 @@ class Panel:
     """The text to show if the queries return no series, where that has a meaning."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Dashboard:
     name: str
     title: str

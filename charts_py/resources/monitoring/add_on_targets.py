@@ -5,10 +5,10 @@ The namespaces, labels and port names are the defaults of the add-ons' Helm char
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Any, Final
 
 from charts_py.contract import names
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.resources.monitoring import gateway_metrics
 
@@ -20,7 +20,7 @@ CERTIFICATE_EXPIRY: Final = "certmanager_certificate_expiration_timestamp_second
 EXTERNAL_SECRET_CONDITION: Final = "externalsecret_status_condition"
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Target:
     job: str
     """The name of the PodMonitor, and the `job` label of its series."""

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
 from typing import Any, Literal
 
 from charts_py.contract import names
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.resources.monitoring import triage_command
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Alert:
     name: str
     app: str | None = None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, Final
 
 from charts_py.contract import labels, names, selectors
@@ -12,7 +13,6 @@ from charts_py.contract.access.ports import Port
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.labels import INJECT
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.resources.mesh.mesh import TRUST_DOMAIN
 from charts_py.resources.mesh.sidecar import in_mesh
@@ -25,7 +25,7 @@ class ClientError(ValueError):
     """A policy cannot allow a workload's connections."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Client:
     """The pods of one of the user's workloads."""
 
@@ -35,7 +35,7 @@ class Client:
     service_account: str
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Server:
     """The pods of a component, and the port that clients use."""
 

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from functools import cache
 from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.json_schema import json_schema
 from charts_py.contract.settings.crds import DWCPFederationSpec, NovaCronClusterSpec, NovaCronRegionSpec
 from charts_py.resources.objects import manifest
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Crd:
     kind: str
     plural: str

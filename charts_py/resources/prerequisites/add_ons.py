@@ -9,11 +9,11 @@ creates. Argo CD allows only `COMMON_KINDS` and the kinds in `Chart.extra_kinds`
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.clouds import CLOUDS
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.contract.schema.setting import setting_keys
 from charts_py.contract.settings.add_ons import AddOns
@@ -29,7 +29,7 @@ YOU: Final = "you"
 PROVIDER: Final = "your cloud provider or you"
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class AddOn:
     """A third-party add-on: when a region needs it, how to detect it, and how to install it."""
 

@@ -7,10 +7,9 @@ read its `sources` again.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.third_party import minor_number
 from charts_py.contract.version_order import version_numbers
 
@@ -44,7 +43,7 @@ class Kubernetes(NamedTuple):
         return self.oldest if self.oldest == self.newest else f"{self.oldest} to {self.newest}"
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class UpgradeRules:
     sources: tuple[str, ...]
     kubernetes: Mapping[str, Kubernetes] = field(default_factory=dict)

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
-
-from charts_py.contract.records import frozen_record
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -15,7 +14,7 @@ if TYPE_CHECKING:
     from charts_py.validation.finding import Finding
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ValidationContext:
     external: Sequence[ExternalObject] = ()
     """The objects that exist although no manifest defines them."""

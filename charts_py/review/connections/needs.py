@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import product
 from typing import Any, Final, NamedTuple
@@ -12,7 +12,6 @@ from typing import Any, Final, NamedTuple
 from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import mappings, number, string_map, text, value_at
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.review.connections.addresses import Address, addresses_in, own_addresses, uses_proxy
 from charts_py.review.connections.policies import Direction, Labels, Pods, Policies, Port
 from charts_py.review.model import NETWORK_POLICY
@@ -38,7 +37,7 @@ class Route(NamedTuple):
     ports: Sequence[Port]
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Need:
     """A destination that a workload connects to. One open route is enough."""
 

@@ -13,7 +13,6 @@ from typing import Any, Final, Literal, NamedTuple
 from charts_py.contract import selectors
 from charts_py.contract.accessors import mapping, mappings, number, string_map, text, texts
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.records import frozen_record
 
 Direction = Literal["Ingress", "Egress"]
 
@@ -57,7 +56,7 @@ def _keys(selector: selectors.Selector) -> list[str]:
     return [*string_map(selector, "matchLabels"), *expression_keys]
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Pods:
     """The pods at one end of a connection."""
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from dataclasses import dataclass
 from functools import partial
 from typing import NamedTuple
 
 from charts_py.contract import names
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.contract.repository import (
     GENERATED,
     USER_COMPONENT,
@@ -70,7 +70,7 @@ class _Handover(NamedTuple):
     layers: tuple[str, str] | None = None
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Locator:
     """Locates the objects of one change."""
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.contract.risks import RiskRule
 from charts_py.output.file_names import identity_of_file
 from charts_py.resources.argocd.deployed import Deployed
@@ -15,7 +15,7 @@ LiveKey = tuple[str, ObjectId]
 """An object with the name of its cluster in Argo CD."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Takeover:
     """What a hand-written Application does with one such object."""
 

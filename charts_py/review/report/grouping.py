@@ -13,7 +13,6 @@ from typing import Final, NamedTuple
 from charts_py.contract.grouping import group_by
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import qualified_kind
-from charts_py.contract.records import frozen_record
 from charts_py.inputs.redactor import PLACEHOLDER
 from charts_py.review.images import image_changes
 from charts_py.review.model import Effect, Report, Risk, Verdict, configuration
@@ -35,7 +34,7 @@ def objects(verdicts: Iterable[Verdict]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(str(verdict.object) for verdict in verdicts))
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _Item:
     """A verdict with the diff that the report shows for it."""
 

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
 from charts_py.contract.grouping import group_by
 from charts_py.contract.merge_patch import with_value
 from charts_py.contract.program.wording import pluralize
-from charts_py.contract.records import frozen_record
 from charts_py.contract.risks import Severity
 from charts_py.review.change import Change
 from charts_py.review.model import Effect, Verdict
@@ -20,7 +19,7 @@ _MAX_SHOWN: Final = 3
 """With more objects that change nothing else, the report counts them instead."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class LabelSplit:
     """The verdicts of a report, divided by whether their diffs are worth reading."""
 

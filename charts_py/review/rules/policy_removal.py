@@ -9,13 +9,12 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from charts_py.contract import labels, names, selectors
 from charts_py.contract.accessors import mapping, mappings, sequence, string_map, text, texts, value_at
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.resources.mesh import client_identity
 from charts_py.review.cluster_change import ClusterChange
@@ -35,7 +34,7 @@ _OPENED: Final = {
 }
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _Isolation:
     """The part of a policy for one direction of traffic, or for one action of Istio."""
 

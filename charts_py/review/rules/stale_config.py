@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Any, Final
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import entries, mapping, mappings, string_map, text, value_at
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import WORKLOADS, Effect, ObjectReview, Risk
@@ -22,7 +22,7 @@ _FIX: Final = "restart them after the sync with kubectl rollout restart"
 _FLEET_ADVICE: Final = f", or give each workload the annotation {labels.RESTART_ON_CONFIG_CHANGE}=true"
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _Use:
     """One way in which a workload reads a ConfigMap or Secret."""
 

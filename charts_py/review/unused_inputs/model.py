@@ -8,7 +8,6 @@ from functools import cached_property
 from typing import Any
 
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.records import frozen_record
 from charts_py.inputs.kustomizations import References, find_references
 from charts_py.renderers.kustomization import serialize
 from charts_py.renderers.objects import Rendering, RepeatedKey
@@ -87,7 +86,7 @@ class SourceChange:
         return file in self.inputs or (self.is_generated and file == self.file)
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Suspect:
     """An input that seems to have no effect on one source."""
 

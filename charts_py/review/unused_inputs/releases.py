@@ -5,11 +5,11 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, mappings, text, texts
-from charts_py.contract.records import frozen_record
 from charts_py.inputs.text import decode_text
 from charts_py.renderers.source import Request, SourceType
 from charts_py.renderers.tree import Tree
@@ -20,7 +20,7 @@ _TOP_LEVEL_BLOCK: Final = re.compile(r"^([\w.-]+):(.*(?:\n(?![\w.-]+:).*)*)", re
 _ANCHOR: Final = re.compile(r"(?:^|[:-]) +&[\w-]")
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Layer:
     """One values file, or the values that are written in an Application or a kustomization."""
 
@@ -34,7 +34,7 @@ class Layer:
     """The top-level keys that define YAML anchors, through which their values have an effect elsewhere."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ChartInstallation:
     name: str
     """Identifies the release within its source across revisions."""

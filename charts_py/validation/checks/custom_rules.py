@@ -10,7 +10,6 @@ import msgspec
 
 from charts_py.contract.accessors import identify
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.contract.region import Region
 from charts_py.contract.schema.patterns import RULE_ID
 from charts_py.contract.schema.setting import matches
@@ -34,7 +33,7 @@ class Violation:
     """A path such as `spec.template.spec.containers[0].image`. The finding names the line that sets it."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class CustomRule:
     id: str
     function: Callable[[list[Manifest], Region], Iterable[Violation]]

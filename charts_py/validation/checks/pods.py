@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Final, Literal
 
 from charts_py.contract.accessors import entries, mapping, mappings, number, string_map, text
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.validation.checks.rule import suggest
 
 TEMPLATE_FIELDS: Final[dict[tuple[str, str], tuple[str, ...]]] = {
@@ -36,7 +36,7 @@ CONTAINERS: Final = f"{'|'.join(_ROLES)}[]"
 LONG_RUNNING: Final = {"Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Rollout"}
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Container:
     field: str
     """The container's path in the workload."""
@@ -53,7 +53,7 @@ class Container:
         )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class PodTemplate:
     """The pod template of a workload, or a bare Pod."""
 

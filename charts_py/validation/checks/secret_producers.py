@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from charts_py.contract.accessors import mapping, mappings, text, value_at, walk
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.names import TLS_FILES
-from charts_py.contract.records import frozen_record
 
 _KEYSTORE_FILES: Final[Mapping[str, tuple[str, ...]]] = {
     "jks": ("keystore.jks", "truststore.jks"),
@@ -34,7 +34,7 @@ class SecretName(NamedTuple):
     name: str
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class SecretProducer:
     """An object that writes a Secret."""
 

@@ -7,16 +7,16 @@ names omit the prefix `io.k8s.api.`.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, Final
 
-from charts_py.contract.records import frozen_record
 from charts_py.contract.schema.exclusive_fields import EXCLUSIVE_PDB_FIELDS, EXCLUSIVE_POD_FIELDS
 from charts_py.contract.schema.patterns import DNS_LABEL, LABEL_VALUE
 
 _PREFIX: Final = "io.k8s.api."
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _ExclusiveGroup:
     fields: frozenset[str]
     required: bool = True

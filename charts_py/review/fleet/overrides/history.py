@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
 from charts_py.contract import labels
-from charts_py.contract.records import frozen_record
 from charts_py.contract.repository import ARGOCD
 from charts_py.generated_files.argocd_files import is_argocd_file, parse_deployed
 from charts_py.inputs.git import existing_commits, git_output, read_at_commit, read_output, start_git
@@ -19,7 +18,7 @@ _ALL_COMMITS: Final = -1
 _MAX_AVOIDED: Final = 50
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class OverrideRecord:
     directory: str
     commit: str

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
 from charts_py.contract.image_reference import Image
-from charts_py.contract.records import frozen_record
 from charts_py.contract.risks import RiskRule
 from charts_py.inputs.documents import is_manifest_file, parse_objects
 from charts_py.inputs.git import git_paths, read_at_commit, shallow_advice
@@ -21,7 +20,7 @@ from charts_py.review.model import Report, Risk, Verdict, configuration
 UNCHECKED: Final = "could not check whether a region was rolled back from the new images"
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class RejectedImage:
     """Git does not distinguish a rollback from a hold. In both cases, someone has rejected the image."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import cache
 from typing import Final
@@ -11,7 +12,6 @@ from charts_py.contract import names
 from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.records import frozen_record
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.resources.argocd.projects import Grants, is_pattern
 from charts_py.review.model import ObjectReview, Risk
@@ -32,7 +32,7 @@ def _platform_namespaces() -> set[str]:
     }
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Boundary:
     """What a team had before the change, and the namespaces of others."""
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
 from typing import Final
 
 from charts_py.contract.accessors import mappings, string_set, text, value_at
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.records import frozen_record
 from charts_py.contract.risks import RiskRule
 from charts_py.review.model import Risk
 from charts_py.review.region_objects import RegionObjects
@@ -18,7 +18,7 @@ _MAX_LISTED: Final = 5
 _ANY_HOST: Final = "*"
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class Route:
     """A host and path that an object serves to clients outside the cluster."""
 

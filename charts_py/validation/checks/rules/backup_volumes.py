@@ -10,7 +10,6 @@ from charts_py.contract import names
 from charts_py.contract.accessors import entries, mapping, mappings, string_map, text
 from charts_py.contract.labels import NO_BACKUP, RECOVERING
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.resources.backup import volume_policy
 from charts_py.resources.backup.consensus import VELERO_VOLUMES_ANNOTATION
 from charts_py.validation.checks.cluster_view import ClusterView
@@ -34,7 +33,7 @@ class _Mount:
         return self.volume in self.pod.annotations.get(annotation, "").split(",")
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _Claim:
     """A PVC, or a StatefulSet's template for PVCs."""
 

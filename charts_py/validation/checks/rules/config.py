@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Final
 
 from charts_py.contract.accessors import mapping, mappings, text, walk
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pods import CONTAINERS, PodTemplate
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule, suggest
 from charts_py.validation.checks.secret_producers import SecretName, secret_producers
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ConfigReference:
     """A pod's reference to one key of a ConfigMap or Secret, or to the whole object if `key` is empty."""
 

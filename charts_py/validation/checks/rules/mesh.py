@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Any, Final
 
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import entries, mapping, mappings, number, string_map, text, texts, walk
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule, suggest
 from charts_py.validation.checks.rules.network import selector_advice, service_port_problem
@@ -281,7 +281,7 @@ def destination_rule_failover_without_outlier_detection(view: ClusterView) -> It
 CLUSTER_DOMAIN: Final = "svc.cluster.local"
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class ResolvedHost:
     """The target of a host name. `service` is (namespace, name), or None for a ServiceEntry or wildcard."""
 

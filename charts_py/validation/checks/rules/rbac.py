@@ -9,7 +9,6 @@ from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, mappings, text, texts, walk
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pods import PodTemplate
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
@@ -152,7 +151,7 @@ _Grant = tuple[str, str]
 """The namespace of a granted privilege (empty for all namespaces), and the privilege's description."""
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _ExecAccess:
     """Users and groups that a role binding allows to run commands in pods."""
 

@@ -9,12 +9,12 @@ Istio's pilot/pkg/model.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mappings, number, texts
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.records import frozen_record
 from charts_py.resources.mesh.routes import sidecar_routes_name
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
@@ -26,7 +26,7 @@ _BUILT_IN: Final = frozenset(
 )
 
 
-@frozen_record
+@dataclass(frozen=True, kw_only=True)
 class _SidecarRoutes:
     owner: ObjectId
     exports: frozenset[str]
