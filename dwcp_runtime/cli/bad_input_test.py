@@ -61,7 +61,7 @@ RECEIVE = "receive --insecure --listen 127.0.0.1:0"
         (f"{PROTECT} web-1 there/x", "'there/x' is not a valid receiver"),
         (f"{PROTECT} web-1 example.com", "--insecure requires a loopback address"),
         (f"{PROTECT} a/b 127.0.0.1", "is not a valid VM name"),
-        (f"{PROTECT} web-1 127.0.0.1 --every 0", "'0' for --every/--interval: expected a duration from 1s"),
+        (f"{PROTECT} web-1 127.0.0.1 --every 0", "'0' for --every: expected a duration from 1s"),
         (f"{PROTECT} web-1 127.0.0.1 --every often", "invalid value 'often' for --every"),
         (f"{PROTECT} web-1 127.0.0.1 --keep 0", "'0' for --keep: expected a number of at least 1"),
         (f"{PROTECT} web-1 127.0.0.1 --state /proc/x", "cannot write to /proc/x"),

@@ -18,14 +18,10 @@ MODULES: Final = {
     "check": "files.check",
     "receive": "files.receive",
     "join": "vms.join",
-    "enroll": "vms.join",
     "protect": "vms.protect",
     "drill": "vms.drill",
-    "test-failover": "vms.drill",
-    "recover": "vms.recover",
     "failover": "vms.recover",
     "move": "vms.move",
-    "migrate": "vms.move",
 }
 """The module that defines each command, relative to this package.
 

@@ -81,7 +81,7 @@ class Host:
 
     async def recover_in_subprocess(self):
         """Run the failover in a process of its own, which the fake libvirt may kill."""
-        command = [sys.executable, "-m", "dwcp_runtime.cli.dwcp", "recover", *self.argv, "--old-side-is-off"]
+        command = [sys.executable, "-m", "dwcp_runtime.cli.dwcp", "failover", *self.argv, "--source-is-off"]
         process = await asyncio.create_subprocess_exec(
             *("sh", "-c", 'echo $$ > "$FAKE_LIBVIRT/pid"; exec "$@"', "sh", *command),
             stdin=asyncio.subprocess.DEVNULL,

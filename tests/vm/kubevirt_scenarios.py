@@ -83,7 +83,7 @@ def _check_drill_and_failover(site: Site, store: Path) -> None:
         raise StepSkippedError("replication and drills passed, but the failover to libvirt needs /dev/kvm")
     recover = recover_scenarios.recover_command(site, region, site.libvirt("-anywhere"))
     assert run_json([*recover, "--only", site.name, "--dry-run"])["missing"] == []
-    _assert_boots(site, [*recover, "--old-side-is-off"])
+    _assert_boots(site, [*recover, "--source-is-off"])
     assert region.vm(site.name)["takeover"] is not None
 
 

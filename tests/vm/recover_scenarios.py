@@ -32,7 +32,7 @@ def site_failover(site: Site) -> None:
     assert run_json([*recover, "--dry-run"])["missing"] == []
 
     first = site.supervisor.start(
-        f"{site.name}-recover", [*recover, "--old-side-is-off"], environment=CHECKOUT_ENV
+        f"{site.name}-recover", [*recover, "--source-is-off"], environment=CHECKOUT_ENV
     )
     wait_until(
         "the database is running and other disks are downloading",
@@ -41,7 +41,7 @@ def site_failover(site: Site) -> None:
         details=first.log_tail,
     )
     first.kill()
-    started = run_json([*recover, "--old-side-is-off"])["machines"]
+    started = run_json([*recover, "--source-is-off"])["machines"]
     assert [(each["vm"], each["group"], each["state"]) for each in started] == [
         (name, number, "answered") for name, number in zip(names, (1, 2, 2, 2), strict=True)
     ], started
@@ -101,7 +101,7 @@ def _replicate_and_lose_vms(site: Site, *, has_network: bool = False) -> tuple[R
 
 
 def recover_command(site: Site, region: Region, host: Libvirt | None = None) -> list[str]:
-    args = ["recover", *region.options, "--json", "--expect", "vm: up"]
+    args = ["failover", *region.options, "--json", "--expect", "vm: up"]
     args += ["--scratch", str(site.supervisor.directory)]
     return [*(host.prefix if host else []), *DWCP_COMMAND, *args]
 

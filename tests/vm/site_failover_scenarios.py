@@ -267,8 +267,8 @@ def _start_vms(datacenter: Datacenter, vms: Sequence[TrackedVm], rng: random.Ran
 
 def recover(region: Region, host: Libvirt, rng: random.Random | None = None) -> None:
     """Start all libvirt VMs with `dwcp failover`. With `rng`, randomly kill it, the store and the API."""
-    argv = [*host.prefix, *DWCP_COMMAND, "recover", *region.options, "--only", f"*-{DOMAIN}-*"]
-    argv += ["--expect", "vm: up", "--within", "900", "--old-side-is-off"]
+    argv = [*host.prefix, *DWCP_COMMAND, "failover", *region.options, "--only", f"*-{DOMAIN}-*"]
+    argv += ["--expect", "vm: up", "--within", "900", "--source-is-off"]
     command = RestartableCommand(region.supervisor, f"{region.name}-recover", argv)
     faults = rng and FaultInjector(region, [command], rng)
     kills = iter(range(MAX_FAULT_POLLS))

@@ -12,7 +12,7 @@ from dwcp_runtime.cli.shared.systemd_unit import service_command, without_unit_o
 
 PROTECT = ["protect", "web", "127.0.0.1:1", "--insecure"]
 PROTECT_ALL = ["protect", "--all", "127.0.0.1:1", "--insecure"]
-DRILL = ["recover", "--drill", "--api", "http://127.0.0.1:1", "--token-file", "token"]
+DRILL = ["failover", "--drill", "--api", "http://127.0.0.1:1", "--token-file", "token"]
 INJECTION = "a\nExecStartPre=/bin/false\n#"
 
 

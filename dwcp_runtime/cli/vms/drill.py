@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 from charts_py.contract import path_checks
 from charts_py.contract.program.command_line import CommandParser
 from dwcp_runtime.cli.shared import quantities
-from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
+from dwcp_runtime.cli.shared.program import add_options, user_errors
 from dwcp_runtime.cli.vms import drill_exit_codes
 from dwcp_runtime.process.options import is_loopback
 from dwcp_runtime.vms.recover import point_in_time
@@ -27,7 +27,6 @@ MAX_TIMEOUT_SECONDS: Final = 24 * 3600.0
 def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
     parser = commands.add_parser(
         "drill",
-        aliases=["test-failover"],
         help="test failover: boot a VM from its latest recovery point, and report how long that took",
         description="Run a test failover. Boot the VM from its latest recovery point under QEMU, without a "
         "network, and stop it as soon as its console shows a login prompt or its guest agent "
@@ -71,7 +70,6 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         default=Path(tempfile.gettempdir()),
         help="directory for downloaded disks and for the VM's writes (default: %(default)s)",
     )
-    add_aliases(parser, {"--within": "--timeout"})
     parser.set_defaults(run=_run, speaker="dwcp: ")
 
 
@@ -123,9 +121,7 @@ def _run(arguments: argparse.Namespace) -> int:
 
 def parse_timeout(arguments: argparse.Namespace) -> float:
     """Return the value of --within in seconds. Raise ValueError if it is invalid."""
-    return quantities.parse_duration(
-        arguments.within, maximum=MAX_TIMEOUT_SECONDS, option="--within/--timeout"
-    )
+    return quantities.parse_duration(arguments.within, maximum=MAX_TIMEOUT_SECONDS, option="--within")
 
 
 def _optional_api_url(arguments: argparse.Namespace) -> str | None:

@@ -40,7 +40,6 @@ _EXIT_CODES: Final = (
 def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
     parser = commands.add_parser(
         "join",
-        aliases=["enroll"],
         help="enroll this host, so that it can replicate its VMs to a region",
         description="Enroll this host in a region. Read the enrollment bundle from `novacron host` on "
         "standard input, install the host's certificate, and check that the region accepts it. "

@@ -12,7 +12,7 @@ from typing import Final
 
 from charts_py.contract.program.command_line import CommandParser
 from dwcp_runtime.cli.shared import tls_options
-from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
+from dwcp_runtime.cli.shared.program import add_options, user_errors
 from dwcp_runtime.cli.shared.target import parse_receiver
 from dwcp_runtime.cli.vms import drill, move_exit_codes, protect
 from dwcp_runtime.vms.recovery_points.store_layout import encode_vm_name
@@ -24,7 +24,6 @@ _LIBVIRT_IMAGES_DIR: Final = "/var/lib/libvirt/images"
 def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
     parser = commands.add_parser(
         "move",
-        aliases=["migrate"],
         help="planned migration: move a VM to another host without data loss",
         description="Migrate a libvirt VM from this host without data loss: replicate it while it runs, "
         "shut it down, replicate the last changes, and start it on the target host from the "
@@ -71,7 +70,6 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
     parser.add_argument(
         "--peer", metavar="NAME", help="name to expect in the receiver's certificate (default: HOST)"
     )
-    add_aliases(parser, {"--within": "--timeout", "--back": "--reprotect", "--api-there": "--target-api"})
     parser.set_defaults(run=_run, speaker="dwcp: ")
 
 

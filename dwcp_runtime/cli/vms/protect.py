@@ -140,15 +140,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
             "--json": "print a JSON line for each recovery point",
         },
     )
-    add_aliases(
-        parser,
-        {
-            **transfer_options.ALIASES,
-            "--every": "--interval",
-            "--except": "--exclude",
-            "--except-disk": "--exclude-disk",
-        },
-    )
+    add_aliases(parser, transfer_options.ALIASES)
     parser.set_defaults(run=_run, speaker="dwcp: ")
 
 
@@ -178,7 +170,7 @@ def _run(arguments: argparse.Namespace) -> int:
             DEFAULT_INTERVAL if arguments.every is None else arguments.every,
             minimum=MIN_INTERVAL_SECONDS,
             maximum=MAX_INTERVAL_SECONDS,
-            option="--every/--interval",
+            option="--every",
         )
         if arguments.keep is not None and (not arguments.keep.isdecimal() or int(arguments.keep) < 1):
             raise ValueError(f"invalid value {arguments.keep!r} for --keep: expected a number of at least 1")

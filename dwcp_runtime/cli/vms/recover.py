@@ -14,7 +14,7 @@ from typing import Final
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.exit_code import ExitCode
 from dwcp_runtime.cli.shared import console, exit_codes, systemd_unit
-from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
+from dwcp_runtime.cli.shared.program import add_options, user_errors
 from dwcp_runtime.cli.vms import drill, drill_exit_codes
 
 _LIBVIRT_IMAGES_DIR: Final = "/var/lib/libvirt/images"
@@ -70,7 +70,6 @@ _EXIT_CODES: Final = (
 def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
     parser = commands.add_parser(
         "failover",
-        aliases=["recover"],
         help="start all VMs from a region's recovery points",
         description="Fail over all VMs that are replicated to a region. The VMs start on this host under "
         "libvirt, in the boot order from the region's fleet file, and each group must boot "
@@ -99,7 +98,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
                 "test failover: boot all VMs under QEMU on an isolated network, stop them, and report the "
                 "result to the region"
             ),
-            "--old-side-is-off": "confirm that the source VMs are off, and skip the prompt",
+            "--source-is-off": "confirm that the source VMs are off, and skip the prompt",
             "--again": "also start VMs that an earlier failover started on another host. Make sure that they "
             "are off on that host first. With --point-in-time, also replace VMs that this host restored from "
             "another recovery point",
@@ -135,15 +134,6 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         help="with --drill: print a systemd service that runs the test failover, or its monthly timer, and "
         "exit",
     )
-    add_aliases(
-        parser,
-        {
-            "--within": "--timeout",
-            "--drill": "--test",
-            "--old-side-is-off": "--source-is-off",
-            "--at-a-time": "--parallel",
-        },
-    )
     parser.set_defaults(run=_run, speaker="dwcp: ")
 
 
@@ -171,7 +161,7 @@ def _run(arguments: argparse.Namespace) -> int:
             dry_run=arguments.dry_run,
             scratch=drill.resolve_directory(arguments.scratch, "--scratch") if arguments.drill else None,
             as_json=arguments.json,
-            needs_confirmation=not (arguments.dry_run or arguments.drill or arguments.old_side_is_off),
+            needs_confirmation=not (arguments.dry_run or arguments.drill or arguments.source_is_off),
         )
         if arguments.dry_run and arguments.drill:
             raise ValueError("--dry-run cannot be combined with --drill")

@@ -110,5 +110,5 @@ async def test_failover_with_reader_token_or_no_matching_vm_starts_nothing(host,
 
 async def test_failover_requires_confirmation_that_source_vms_are_off(host, capsys):
     host.add_point("web")
-    assert (main(["recover", *host.argv]), host.started) == (exit_codes.BAD_INPUT, [])
+    assert (main(["failover", *host.argv]), host.started) == (exit_codes.BAD_INPUT, [])
     assert "confirm that with --source-is-off" in capsys.readouterr().err

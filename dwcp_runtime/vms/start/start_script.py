@@ -29,7 +29,7 @@ SECURE_BOOT_LOST: Final = "Secure Boot (the VM starts with it turned off)"
 OTHER_SETTINGS_LOST: Final = "all other settings of the source VM"
 
 MISSING_HEADER: Final = "This host lacks:"
-"""Released versions of `dwcp recover` and `dwcp move` look for this line."""
+"""Released versions of `dwcp failover` and `dwcp move` look for this line."""
 
 UNVERIFIED_PREFIX: Final = "# cannot verify "
 """Begins the line of a checksum list that says why a disk could not be read. The disk may well be intact."""
