@@ -14,6 +14,7 @@ from functools import cached_property
 from typing import Any, Final
 
 from charts_py.contract.accessors import descendants
+from charts_py.contract.text_encoding import decode
 
 _WORD: Final = re.compile(r"\w(?:[\w.+-]*\w)?")
 _QUANTITY: Final = re.compile(r"(\d+)[a-z]+")
@@ -27,15 +28,13 @@ class SourceText:
 
     def __init__(self, path: str, content: bytes | None) -> None:
         content = content or b""
+        text = decode(content[:_MAX_BYTES], "replace")
         self.path = path
-        self.is_readable = (
-            len(content) <= _MAX_BYTES and content.count(b"\n") <= _MAX_LINES and b"\0" not in content
-        )
+        self.is_readable = len(content) <= _MAX_BYTES and text.count("\n") <= _MAX_LINES and "\0" not in text
         self.lines: list[str] = []
         self._statements: dict[int, range] = {}
 
         if self.is_readable:
-            text = content.decode("utf-8-sig", errors="replace")
             self.lines = [line.rstrip() for line in text.split("\n")]
         if path.endswith(".py"):
             with contextlib.suppress(tokenize.TokenError, SyntaxError, ValueError):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import os
-import re
 import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -22,7 +21,7 @@ from charts_py.contract.schema.setting import matches
 from charts_py.fleet.fleet_schema import fleet_schema_text
 from charts_py.fleet.raw_file import read_raw_fleet_file
 from charts_py.inputs.git import find_git_root
-from charts_py.inputs.requirements import REQUIREMENTS
+from charts_py.inputs.requirements import REQUIREMENTS, package_name, read_lines
 from charts_py.kubectl import Kubectl
 from charts_py.starter.automation import plan_automation
 from charts_py.starter.files import app_files, starter_files
@@ -214,10 +213,8 @@ def _format_text(root: Path, outcome: _Outcome, files: dict[str, str], notes: li
 
 
 def _requires_novacron(requirements: Path) -> bool:
-    text = requirements.read_text("utf-8-sig", errors="replace")
-    return (
-        re.search(rf"^\s*{names.PRODUCT}([-_]cli)?(?![\w.-])", text, re.MULTILINE | re.IGNORECASE) is not None
-    )
+    packages = map(package_name, read_lines(requirements))
+    return any(package in (names.PRODUCT, f"{names.PRODUCT}-cli") for package in packages)
 
 
 def _hint(path: Path, files: dict[str, str]) -> str:

@@ -9,6 +9,7 @@ from typing import Final
 from charts_py.contract import path_checks
 from charts_py.contract.argocd.objects import is_crd
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.text_encoding import decode
 from charts_py.fleet.manifest_file import SUFFIXES, read_documents
 from charts_py.fleet.problem import FleetError, Problem, file_problem
 from charts_py.inputs.text import MAX_FILE_BYTES, read_limited
@@ -31,8 +32,7 @@ def read_crds(schemas: Path) -> Iterator[tuple[Path, Manifest]]:
             data = read_limited(file)
         except OSError as error:
             raise FleetError([file_problem(file, f"cannot read the file: {error.strerror}")]) from error
-        # Removing zero bytes lets the search also match a file in UTF-16.
-        if len(data) <= MAX_FILE_BYTES and CRD.encode() not in data.replace(b"\0", b""):
+        if len(data) <= MAX_FILE_BYTES and CRD not in decode(data, "replace"):
             continue
         problems: list[Problem] = []
         documents = read_documents(data, file.as_posix(), problems)

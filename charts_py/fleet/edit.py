@@ -11,15 +11,14 @@ import itertools
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any
 
 from charts_py.contract.merge_patch import merge_patch, with_value
+from charts_py.contract.text_encoding import decode, encode_like
 from charts_py.fleet.problem import FleetError, Problem, format_path
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.positions import KeyPath, Mark, Node
-from charts_py.inputs.text import detect_encoding
 
-_BOM: Final = "\ufeff"
 _LINE = re.compile(r"([^\r\n]*)(\r\n|\r|\n|\Z)")
 _ANCHOR = re.compile(r"&\S+\s+")
 """Matches a YAML anchor in front of a value."""
@@ -55,9 +54,8 @@ def set_values(data: bytes, file: str, values: Mapping[KeyPath, str]) -> bytes:
         FleetError: The file must be edited manually.
     """
     root = _read_root(data, file)
-    encoding = detect_encoding(data)
-    text = data.decode(encoding)
-    lines = [list(line_parts) for line_parts in _LINE.findall(text.removeprefix(_BOM))]
+    text = decode(data)
+    lines = [list(line_parts) for line_parts in _LINE.findall(text)]
     newline = lines[0][1] or "\n"
     edits = [
         _replacement(entry.node, text, lines) for path, text in values.items() if (entry := root.find(path))
@@ -69,9 +67,9 @@ def set_values(data: bytes, file: str, values: Mapping[KeyPath, str]) -> bytes:
         line = lines[edit.line - 1]
         start = edit.column - 1
         line[0] = line[0][:start] + edit.text.replace("\n", newline) + line[0][start + edit.removed :]
-    edited = (_BOM if text.startswith(_BOM) else "") + "".join(itertools.chain.from_iterable(lines))
-    _verify_edit(edited.encode(encoding), file, root, values)
-    return edited.encode(encoding)
+    edited = encode_like("".join(itertools.chain.from_iterable(lines)), data)
+    _verify_edit(edited, file, root, values)
+    return edited
 
 
 def remove_value(data: bytes, file: str, path: KeyPath) -> bytes:
@@ -87,8 +85,7 @@ def remove_value(data: bytes, file: str, path: KeyPath) -> bytes:
     while (parent := root.find(removed[:-1])) and len(parent.node.entries) == 1:
         removed = removed[:-1]
 
-    encoding = detect_encoding(data)
-    edited = _without_entry(data.decode(encoding), root, removed).encode(encoding)
+    edited = encode_like(_without_entry(decode(data), root, removed), data)
     expected = merge_patch(root.value, with_value({}, removed, None))
     _require_content(edited, file, expected, f"remove this value manually: {format_path(path)}")
     return edited
@@ -128,7 +125,7 @@ def _end_of(text: str, node: Node) -> int:
 
 
 def _offset(text: str, mark: Mark) -> int:
-    lines = list(_LINE.finditer(text, 1 if text.startswith(_BOM) else 0))
+    lines = list(_LINE.finditer(text))
     return lines[mark.line - 1].start() + mark.column - 1
 
 

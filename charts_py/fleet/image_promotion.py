@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from charts_py.contract.image_reference import Image
+from charts_py.contract.text_encoding import decode, encode_like
 from charts_py.fleet.edit import format_scalar, set_values
 from charts_py.fleet.image_files import IMAGE_KEY, ImageFile
 from charts_py.fleet.problem import FleetError, file_problem
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.positions import KeyPath
-from charts_py.inputs.text import detect_encoding
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -62,14 +62,13 @@ def edited_content(target: ImageFile, content: bytes, references: dict[str, str]
 
 
 def _with_new_entries(path: Path, content: bytes, references: dict[str, str]) -> bytes:
-    encoding = detect_encoding(content)
-    text = content.decode(encoding)
+    text = decode(content)
     newline = "\r\n" if "\r\n" in text else "\n"
     if text and not text.endswith(("\n", "\r")):
         text += newline
     for name, reference in references.items():
         text += f"{format_scalar(name)}:{newline}  {IMAGE_KEY}: {reference}{newline}"
-    result = text.encode(encoding)
+    result = encode_like(text, content)
     written = read_yaml(result, path.as_posix()).mapping
     if any(written.get(name) != {IMAGE_KEY: value} for name, value in references.items()):
         entries = ", ".join(f"{name}: {{{IMAGE_KEY}: {value}}}" for name, value in references.items())

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from charts_py.contract import path_checks
 from charts_py.contract.repository import ARGOCD
+from charts_py.contract.text_encoding import decode
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.inputs.documents import is_manifest_file
 from charts_py.inputs.git import read_file
@@ -56,5 +57,4 @@ def _indexed_paths(contents: Mapping[str, bytes]) -> set[str]:
 
 
 def _may_have_object(path: str, content: bytes) -> bool:
-    # UTF-16 has a zero byte beside each letter.
-    return is_manifest_file(path) and b"apiVersion" in content.replace(b"\0", b"")
+    return is_manifest_file(path) and "apiVersion" in decode(content, "replace")

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import codecs
 import re
 from pathlib import Path
 from typing import Final
 
 from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.text_encoding import decode
 
 REQUIREMENTS: Final = "requirements.txt"
 CONSTRAINTS: Final = "constraints.txt"
@@ -28,9 +28,7 @@ def read_lines(path: Path) -> list[str]:
     except OSError as error:
         raise UserError(f"{path}: cannot be read: {error.strerror}") from error
 
-    # PowerShell redirects the output of `pip freeze` as UTF-16.
-    is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    text = "\n".join(content.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace").splitlines())
+    text = "\n".join(decode(content, "replace").splitlines())
     text = re.sub(r"(?m)(^|[ \t])#.*", "", text).replace("\\\n", "")
     return [line.strip() for line in text.splitlines() if line.strip()]
 

@@ -11,6 +11,7 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import Any, Final
 
+from charts_py.contract.text_encoding import decode
 from charts_py.inputs.redactor import PLACEHOLDER, Redactor
 from charts_py.inputs.yaml_loader import load_documents
 
@@ -69,7 +70,7 @@ def _secrets_of_file(content: bytes) -> set[str]:
     documents = load_documents(content)
     if not any(document.error for document in documents):
         return _secrets_of([document.value for document in documents])
-    text = content.decode(errors="replace")
+    text = decode(content, "replace")
     # In invalid YAML that has a secret, any value can be a part of it.
     return set(_words(_COMMENT_OR_KEY.sub("", text))) if Redactor().redact(text) != text else set()
 

@@ -11,6 +11,7 @@ from typing import Final
 
 import yaml
 
+from charts_py.contract.text_encoding import decode
 from charts_py.inputs.yaml_loader import load_documents
 
 WORKFLOW: Final = ".github/workflows/novacron.yaml"
@@ -99,7 +100,7 @@ def _fleet_directory(pipeline: Path) -> str | None:
 
 
 def _read(path: Path) -> str:
-    return path.read_text("utf-8-sig", errors="replace")
+    return "\n".join(decode(path.read_bytes(), "replace").splitlines()) + "\n"
 
 
 def _template(name: str, branches: Sequence[str]) -> str:

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from charts_py.contract.distributions import REINSTALL, WRITE_LOCK
+from charts_py.contract.text_encoding import decode
 from charts_py.inputs.requirements import CONSTRAINTS
 from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from charts_py.starter.pipelines import slug
@@ -50,7 +51,7 @@ def config_path(git_root: Path, root: Path, folder: str) -> Path:
     """Return where the configuration belongs. Renovate reads only one, so any further one is a preset."""
     existing = [path for pattern in _CONFIG_PATTERNS for path in git_root.glob(pattern)]
     for path in existing:
-        if json.dumps(_description(folder)) in path.read_text("utf-8", errors="replace"):
+        if json.dumps(_description(folder)) in decode(path.read_bytes(), "replace"):
             return path
     return root / PRESET if existing or (root / PRESET).exists() else git_root / CONFIG
 

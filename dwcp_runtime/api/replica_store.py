@@ -15,6 +15,7 @@ from yarl import URL
 
 from charts_py.contract.access import http_paths
 from charts_py.contract.processes import commands
+from charts_py.contract.text_encoding import decode
 from dwcp_runtime.api.http import problem
 from dwcp_runtime.api.http.bodies import from_json
 from dwcp_runtime.api.http.problem import StoreUnreachableError
@@ -245,10 +246,12 @@ class ReplicaStoreClient:
         token.
         """
         try:
-            token = self._token_file.read_text("ascii").strip()
+            token = decode(self._token_file.read_bytes()).strip()
         except (OSError, ValueError):
             return {}
-        return {"Authorization": f"Bearer {token}"} if token and token.isprintable() else {}
+        return (
+            {"Authorization": f"Bearer {token}"} if token and token.isascii() and token.isprintable() else {}
+        )
 
 
 class DownloadResponse(web.StreamResponse):

@@ -24,12 +24,15 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.text_encoding import decode
 from dwcp_runtime.process.http_error import HttpError
 
 _MIN_TOKEN_LENGTH: Final = 16
 """A shorter token could be guessed."""
 
 _MAX_TOKEN_LENGTH: Final = 4096
+_MAX_TOKEN_FILE_BYTES: Final = 8 * _MAX_TOKEN_LENGTH
+"""Enough to see that a token is too long, in any encoding."""
 _LOOPBACK: Final = frozenset({"127.0.0.1", "::1", "::ffff:127.0.0.1"})
 
 
@@ -84,10 +87,10 @@ def read_token(path: Path) -> str:
     """
     try:
         with path.open("rb") as file:
-            data = file.read(_MAX_TOKEN_LENGTH + 1)
+            data = file.read(_MAX_TOKEN_FILE_BYTES)
     except OSError as error:
         raise UserError(f"{path}: cannot be read: {(error.strerror or str(error)).lower()}") from None
-    token = data.decode("ascii", errors="replace").strip()
+    token = decode(data, "replace").strip()
     if not _MIN_TOKEN_LENGTH <= len(token) <= _MAX_TOKEN_LENGTH or not all(
         "!" <= each <= "~" for each in token
     ):

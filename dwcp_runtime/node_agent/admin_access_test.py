@@ -76,3 +76,9 @@ def test_invalid_token_file_is_rejected_without_revealing_its_content(tmp_path, 
     with pytest.raises(UserError, match="openssl rand") as caught:
         read_token(path)
     assert "hunter2" not in str(caught.value)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_token_file_from_powershell_is_read(tmp_path, encoding):
+    (tmp_path / "token").write_bytes(f"{'a' * 64}\r\n".encode(encoding))
+    assert read_token(tmp_path / "token") == "a" * 64

@@ -123,7 +123,7 @@ def test_missing_non_utf8_or_oversized_file_is_named_in_error(tmp_path):
         with pytest.raises(ConfigError, match=str(path)):
             load_config(path)
     (tmp_path / "latin.yaml").write_bytes(b"region: a\nenvironment: \xe9\n")
-    with pytest.raises(ConfigError, match=r"latin\.yaml:2: not UTF-8"):
+    with pytest.raises(ConfigError, match=r"latin\.yaml: not valid UTF-8: byte 0xe9 on line 2"):
         load_config(tmp_path / "latin.yaml")
     (tmp_path / "large.yaml").write_bytes(b"#" * (1024 * 1024 + 1))
     with pytest.raises(ConfigError, match="larger than the limit of 1024 KiB"):

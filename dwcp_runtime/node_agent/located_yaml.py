@@ -14,6 +14,8 @@ from typing import Any, Final
 
 import yaml
 
+from charts_py.contract.text_encoding import UndecodableError, decode
+
 MAX_FILE_BYTES: Final = 1024 * 1024
 """The size limit of a ConfigMap."""
 
@@ -55,14 +57,13 @@ class LocatedYaml:
 
 
 def parse_yaml(data: bytes) -> LocatedYaml:
-    """Parse a UTF-8 YAML document. Raises ConfigValueError if it is invalid or uses unsupported features."""
+    """Parse a YAML document. Raises ConfigValueError if it is invalid or uses unsupported features."""
     if len(data) > MAX_FILE_BYTES:
         raise ConfigValueError(f"the file is larger than the limit of {MAX_FILE_BYTES // 1024} KiB")
     try:
-        return _parse(data.decode("utf-8-sig"))
-    except UnicodeDecodeError as error:
-        message = f"not UTF-8: byte 0x{data[error.start]:02x}; save the file as UTF-8"
-        raise ConfigValueError(message, data.count(b"\n", 0, error.start) + 1) from None
+        return _parse(decode(data))
+    except UndecodableError as error:
+        raise ConfigValueError(str(error)) from None
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         message = f"not valid YAML: {error.problem or 'unreadable'}; check indentation and quotes"

@@ -90,7 +90,7 @@ def test_init_from_a_local_clone_writes_that_path_and_says_what_to_replace_it_wi
     )
 
     (repository.root / "requirements.txt").write_text(
-        "novacron @ git+https://git.example.com/novacron.git@abc\n"
+        "novacron @ git+https://git.example.com/novacron.git@abc\n", "utf-16"
     )
     output = novacron_output(repository, "init")
     assert "kept     requirements.txt\n" in output

@@ -10,6 +10,7 @@ from typing import Any, Final
 from charts_py.contract import kinds
 from charts_py.contract.accessors import mapping, text, walk_mappings
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.text_encoding import decode
 from charts_py.fleet.normalize import normalize_manifest
 from charts_py.fleet.problem import Problem
 from charts_py.inputs import yaml_loader
@@ -18,7 +19,7 @@ from charts_py.inputs.yaml_errors import YamlError
 _PLACEHOLDER: Final = re.compile(r"\{\{|\$\{|<%|^\$[A-Z_]+$")
 _TEMPLATE_DIRECTIVE: Final = re.compile(r"^#@ ?(load\(|overlay/|data/values)|: #@ |^\$patch:", re.MULTILINE)
 """The comments of ytt, and the directive of a strategic merge patch."""
-_MANIFEST_KEY: Final = re.compile(rb"""\b(apiVersion|kind|metadata)["']?\s*:""")
+_MANIFEST_KEY: Final = re.compile(r"""\b(apiVersion|kind|metadata)["']?\s*:""")
 _OBJECT_KEYS: Final = frozenset({"apiVersion", "kind", "metadata"})
 _TOOL_GROUPS: Final = ("kustomize.config.k8s.io", "skaffold", "backstage.io", "kpt.dev")
 """The API groups of configuration files that look like objects."""
@@ -55,7 +56,7 @@ class ManifestFile:
 @cache
 def parse_file(content: bytes) -> ManifestFile:
     """Parse a YAML or JSON file. Invalid content never raises an exception."""
-    keys = set(_MANIFEST_KEY.findall(content.replace(b"\0", b"")))  # The search must also match UTF-16.
+    keys = set(_MANIFEST_KEY.findall(decode(content, "replace")))
     # A file over the size limit was not read, so it may hold objects. The loader reports it.
     if len(keys) < 2 and len(content) <= yaml_loader.MAX_FILE_BYTES:
         return ManifestFile()

@@ -12,16 +12,16 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from charts_py.argocd_repository.step1_git_tree.snapshot import Snapshot
+from charts_py.contract.text_encoding import decode
 from charts_py.fleet.manifest_file import SUFFIXES
-from charts_py.inputs.text import detect_encoding
 
 BUILD_OPTIONS: Final = "kustomize.buildOptions"
 
-_ARGOCD_KIND: Final = re.compile(rb"""kind["']?: *["']?(Application|ApplicationSet|AppProject)(?![A-Za-z])""")
-_START_OF_OBJECT: Final = re.compile(rb"""([\r\n][- ]{0,2}|["{,] ?)\Z""")
+_ARGOCD_KIND: Final = re.compile(r"""kind["']?: *["']?(Application|ApplicationSet|AppProject)(?![A-Za-z])""")
+_START_OF_OBJECT: Final = re.compile(r"""([\r\n][- ]{0,2}|["{,] ?)\Z""")
 """Argo CD's CRDs name these kinds at a deeper level. Rendering them for every change would take seconds."""
-_CLUSTER_SECRET: Final = re.compile(rb"""secret-type["']?: *["']?cluster""")
-_REPOSITORY_URL: Final = re.compile(rb"""repoURL["']?: *\S""")
+_CLUSTER_SECRET: Final = re.compile(r"""secret-type["']?: *["']?cluster""")
+_REPOSITORY_URL: Final = re.compile(r"""repoURL["']?: *\S""")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -60,17 +60,10 @@ def search_differences(snapshot: Snapshot, other: Matches, changed_paths: Set[st
     return matches
 
 
-def as_utf8(content: bytes) -> bytes:
-    encoding = detect_encoding(content)
-    if encoding != "UTF-8":
-        content = content.decode(encoding, errors="replace").encode()
-    return content.removeprefix("\ufeff".encode())
-
-
-def defines_argocd_kind(content: bytes) -> bool:
+def defines_argocd_kind(content: str) -> bool:
     for match in _ARGOCD_KIND.finditer(content):
         prefix = content[max(0, match.start() - 3) : match.start()]
-        if _START_OF_OBJECT.search(b"\n" + prefix):
+        if _START_OF_OBJECT.search("\n" + prefix):
             return True
     return False
 
@@ -79,12 +72,12 @@ def _add_matches(matches: Matches, snapshot: Snapshot, paths: Iterable[str]) -> 
     for path in paths:
         if path.endswith(".md"):
             continue
-        content = as_utf8(snapshot.tree.content(path) or b"")
-        if path.endswith(SUFFIXES) and b"apiVersion" in content:
+        content = decode(snapshot.tree.content(path) or b"", "replace")
+        if path.endswith(SUFFIXES) and "apiVersion" in content:
             matches.manifests.add(path)
         if _REPOSITORY_URL.search(content) or _CLUSTER_SECRET.search(content) or defines_argocd_kind(content):
             matches.argocd_objects.add(path)
-        if BUILD_OPTIONS.encode() in content:
+        if BUILD_OPTIONS in content:
             matches.build_options.add(path)
-        if b"globalProjects" in content or b"secret-type" in content:
+        if "globalProjects" in content or "secret-type" in content:
             matches.project_extensions.add(path)

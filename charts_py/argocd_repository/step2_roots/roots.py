@@ -14,6 +14,7 @@ from charts_py.argocd_repository.settings import EXCLUDE_ADVICE, RootChart
 from charts_py.argocd_repository.step1_git_tree.contents import Contents
 from charts_py.argocd_repository.step2_roots import blank_values, root_charts
 from charts_py.argocd_repository.step4_sources.targets import Target, inputs_of
+from charts_py.contract.text_encoding import decode
 from charts_py.renderers.errors import NotRenderedError
 
 _COMPONENT: Final = re.compile(rb"""^kind: *["']?Component""", re.MULTILINE)
@@ -68,7 +69,7 @@ def disabled_definitions(contents: Contents) -> set[str]:
     """Return the files of Applications that a kustomization lists in a comment. They are not roots."""
     paths = set()
     for directory, file in contents.kustomizations.items():
-        for entry in _COMMENTED_ENTRY.findall(contents.content(file).decode(errors="replace")):
+        for entry in _COMMENTED_ENTRY.findall(decode(contents.content(file), "replace")):
             paths.add(posixpath.normpath(posixpath.join(directory, entry)))
     return paths & contents.argocd_files
 

@@ -14,6 +14,7 @@ from charts_py.argocd_repository.step1_git_tree.manifest_files import ObjectDocu
 from charts_py.argocd_repository.step1_git_tree.snapshot import ancestors
 from charts_py.argocd_repository.step5_objects.placement import PlacedManifest
 from charts_py.contract.manifest import ObjectId
+from charts_py.contract.text_encoding import decode
 from charts_py.review.change import Change
 from charts_py.validation.finding import Cause
 from charts_py.validation.schemas.check import field_name
@@ -141,7 +142,7 @@ class Causes:
     def _find_edited_lines(self, path: str) -> list[tuple[int, str]]:
         """Return the number and text of the added lines, and of the removed ones at their former place."""
         old, new = (
-            revision.contents.content(path).decode(errors="replace").splitlines()
+            decode(revision.contents.content(path), "replace").splitlines()
             for revision in (self._before, self._after)
         )
         if max(len(old), len(new)) > _MAX_COMPARED_LINES:

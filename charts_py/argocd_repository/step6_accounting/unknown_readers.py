@@ -10,7 +10,7 @@ from typing import Final
 
 from charts_py.argocd_repository.revision import RepositoryRevision
 from charts_py.argocd_repository.settings import EXCLUDE_ADVICE
-from charts_py.argocd_repository.step1_git_tree.search import as_utf8, defines_argocd_kind
+from charts_py.argocd_repository.step1_git_tree.search import defines_argocd_kind
 from charts_py.argocd_repository.step1_git_tree.snapshot import is_below
 from charts_py.argocd_repository.step3_applications.expansion import cluster_generators
 from charts_py.argocd_repository.step3_applications.known_fields import unknown_fields
@@ -37,6 +37,7 @@ from charts_py.argocd_repository.step6_accounting.missing_clusters import sets_w
 from charts_py.argocd_repository.step6_accounting.notes import guessed_installations
 from charts_py.contract.accessors import text, value_at
 from charts_py.contract.grouping import group_by
+from charts_py.contract.text_encoding import decode
 from charts_py.contract.version_order import EXACT_VERSION
 from charts_py.fleet.manifest_file import SUFFIXES
 
@@ -142,8 +143,8 @@ def _guessed_root_charts(revision: RepositoryRevision) -> Iterator[UnknownReader
         paths: list[str] = []
         keys: set[str] = set()
         for content in map(contents.content, filter(contents.is_chart_template, contents.below(chart))):
-            if defines_argocd_kind(content):
-                template = content.decode(errors="replace")
+            template = decode(content, "replace")
+            if defines_argocd_kind(template):
                 paths += paths_in_text(template)
                 keys.update(_TOP_LEVEL_VALUE.findall(template))
 
@@ -219,7 +220,7 @@ def _invalid_definitions(revision: RepositoryRevision) -> Iterator[UnknownReader
             continue
         file = contents.file(path)
         is_final = not file.errors and not any(document.is_template for document in file.documents)
-        content = as_utf8(contents.content(path))
+        content = decode(contents.content(path), "replace")
         if (is_final and path.endswith(SUFFIXES)) or not defines_argocd_kind(content):
             continue
 
@@ -228,7 +229,7 @@ def _invalid_definitions(revision: RepositoryRevision) -> Iterator[UnknownReader
             remedy=f"fix that Application, or {EXCLUDE_ADVICE}",
             suggestion=suggestions.exclusion(path),
         )
-        patterns = PathPatterns(paths_in_text(content.decode(errors="replace")))
+        patterns = PathPatterns(paths_in_text(content))
         yield UnknownReader(obstacle, sources_at(revision, patterns))
 
 

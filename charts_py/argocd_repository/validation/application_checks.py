@@ -21,6 +21,7 @@ from charts_py.contract.argocd.objects import sync_phases
 from charts_py.contract.grouping import group_by
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.text_encoding import decode
 from charts_py.review.breakage.substitutions import has_substitution
 from charts_py.validation.checks import argocd_view, registry
 from charts_py.validation.checks.rule import Rule
@@ -174,7 +175,7 @@ class _InstanceChecker:
         contents = self._revision.contents
         documents = []
         for path in contents.matches.project_extensions:
-            documents += contents.content(path).decode(errors="replace").split("\n---")
+            documents += decode(contents.content(path), "replace").split("\n---")
         return documents
 
 

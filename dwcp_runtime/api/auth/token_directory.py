@@ -17,6 +17,7 @@ from prometheus_client.registry import Collector
 
 from charts_py.contract.processes.metrics import TOKEN_EXPIRY, TOKEN_WARNING_DAYS
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.text_encoding import decode
 from dwcp_runtime.api.auth.tokens import TokenRecord, check_name, expiry_time, parse_record
 from dwcp_runtime.process import logs
 from dwcp_runtime.process.file_stamp import Stamp, stamp
@@ -75,9 +76,7 @@ class TokenDirectory(Collector):
             try:
                 check_name(file.name)
                 with file.open("rb") as stream:
-                    records[file.name] = parse_record(
-                        stream.read(_MAX_FILE_BYTES).decode("utf-8-sig", "replace")
-                    )
+                    records[file.name] = parse_record(decode(stream.read(_MAX_FILE_BYTES), "replace"))
             except (UserError, OSError) as error:
                 logs.event(_log, "caller-left-out", level=logging.ERROR, name=file.name, error=str(error))
         self.records = MappingProxyType(records)

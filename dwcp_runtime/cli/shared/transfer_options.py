@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.settings.rates import RateSchedule
+from charts_py.contract.text_encoding import UndecodableError, decode
 from dwcp_runtime.cli.shared import quantities
 from dwcp_runtime.cli.shared.program import add_options
 from dwcp_runtime.transport.connection.channel import describe_os_error
@@ -193,9 +194,11 @@ def patterns(arguments: argparse.Namespace) -> list[tuple[str, bool]]:
 def _read_pattern_file(option: str, path: str) -> list[str]:
     try:
         data = sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()
+        return patterns_in_file(decode(data, "surrogateescape"))  # File names need not be UTF-8.
     except OSError as error:
         raise UserError(f"cannot read {option} {path}: {describe_os_error(error)}") from error
-    return patterns_in_file(data.decode("utf-8", "surrogateescape"))
+    except UndecodableError as error:
+        raise UserError(f"cannot read {option} {path}: {error}") from error
 
 
 class _AppendPattern(argparse.Action):

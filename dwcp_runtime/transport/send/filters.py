@@ -91,7 +91,7 @@ def parse_rules(lines: Iterable[tuple[str, bool]]) -> list[Rule]:
 
 def patterns_in_file(text: str) -> list[str]:
     """Return the patterns in a file, one per line. Skip empty lines and lines that start with `#` or `;`."""
-    lines = text.removeprefix("\ufeff").replace("\r\n", "\n").split("\n")
+    lines = text.replace("\r\n", "\n").split("\n")
     return [line for line in lines if line and line[0] not in "#;"]
 
 

@@ -78,4 +78,4 @@ def test_man_page_examples_exclude_the_same_files_as_rsync(tree, tmp_path, lines
 
 
 def test_pattern_file_may_have_bom_crlf_and_comments():
-    assert patterns_in_file("\ufeff# all logs\r\n*.log\r\n\r\n; and\r\n+ keep.me") == ["*.log", "+ keep.me"]
+    assert patterns_in_file("# all logs\r\n*.log\r\n\r\n; and\r\n+ keep.me") == ["*.log", "+ keep.me"]

@@ -17,6 +17,7 @@ import yaml
 
 from charts_py.contract import labels
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.text_encoding import decode
 from dwcp_runtime.operator.decisions.conditions import ReconcileBlockedError
 
 KUBECONFIG: Final = "kubeconfig"
@@ -180,7 +181,7 @@ def _decode(secret: Manifest, key: str, value: Any) -> str | None:
     if not value:
         return None
     try:
-        return base64.b64decode(value, validate=True).decode("utf-8-sig")
+        return decode(base64.b64decode(value, validate=True))
     except (binascii.Error, ValueError, TypeError):
         raise _unusable_secret_error(
             secret, f"has a value for {key} that is not base64-encoded text"
