@@ -11,6 +11,7 @@ import pytest
 from tests.released import public
 from tests.released.data import unpack
 from tests.released.released_names import removed_names
+from tests.released.v3_7_0.make_schedules import job_store, schedule
 from tests.repository import ROOT
 
 METRICS_PORT = 18081
@@ -112,3 +113,17 @@ def test_released_snapshot_recovers_a_cluster_after_total_loss(member):
     recover("--execute", str(member.data / "plan.json"))
     with public.running(member.command(data="new"), member.value):
         assert member.value() == b"node-7"
+
+
+@pytest.mark.slow
+async def test_schedules_of_release_3_7_0_can_be_read_added_and_deleted(tmp_path):
+    member = Member(tmp_path, "v3_7_0/consensus")
+    store = job_store(member.host)
+    with public.running(member.command(), member.value):
+        try:
+            assert await store.list_schedules() == [schedule("kept")]
+            await store.add_schedule(schedule("deleted"))
+            assert await store.delete_schedule("kept")
+            assert await store.list_schedules() == [schedule("deleted")]
+        finally:
+            await store.close()

@@ -5,17 +5,12 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 PATH="$PWD/.venv/bin:$PWD/.novacron/bin:$PATH"
 host=127.0.73.1
-rm -rf lab && mkdir -p lab/{dwcp,received,sent,tree/.novacron}
+rm -rf lab && mkdir -p lab/{received,sent,tree/.novacron}
 
 keep() { # NAME DIRECTORY FILE...: archive the files as NAME.tar.xz, without local timestamps or owners
   tar --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner --sparse -C "$2" -cf - "${@:3}" |
     xz -9e > "$here/$1.tar.xz"
 }
-
-# The released `dwcp`, which the tests run as a peer.
-find charts_py/__init__.py charts_py/contract dwcp_runtime/{__init__.py,cli,encoding,process,transport} \
-  -name '*.py' ! -name '*_test.py' ! -name '*_for_tests.py' ! -name conftest.py -exec cp --parents -t lab/dwcp {} +
-keep dwcp lab dwcp
 
 # A receiver's directory: one complete disk image with its page index, and one partial transfer.
 python - <<'PYTHON'
@@ -42,7 +37,6 @@ dwcp-runtime consensus --insecure --name lab-0 --peers 'lab-{i}=127.0.73.{i+1}' 
   --data lab/member --founding-grant lab/grant &
 until curl -sf -X PUT --data-binary node-7 $host:9090/v1/keys/vm/42/owner; do sleep 1; done
 dwcp-runtime consensus snapshot --agent http://$host:9090
-python "$here/public.py" $host > "$here/public/$(git rev-parse --short=7 HEAD).json"
 kill $! && wait $!
 keep consensus lab member grant
 

@@ -1,7 +1,7 @@
 """Collect the public names that users' programs rely on: options, exit codes, routes, fields and metrics.
 
-When run in a checkout, this script prints them as JSON. The files in `public/` are its output for each
-release. It uses only the checkout's commands, so that it works in every version.
+When run in a checkout, this script prints them as JSON. `public.json` is its output for the last release.
+It uses only the checkout's commands, so that it works in that release too.
 """
 
 from __future__ import annotations
@@ -31,16 +31,19 @@ PublicNames = dict[str, list[str]]
 COMMANDS: Final = (
     "dwcp check",
     "dwcp drill",
+    "dwcp enroll",
     "dwcp failover",
     "dwcp get",
     "dwcp join",
     "dwcp ls",
+    "dwcp migrate",
     "dwcp move",
     "dwcp protect",
     "dwcp receive",
     "dwcp recover",
     "dwcp rm",
     "dwcp send",
+    "dwcp test-failover",
     "dwcp-runtime api",
     "dwcp-runtime api token",
     "dwcp-runtime consensus",
@@ -54,6 +57,7 @@ COMMANDS: Final = (
     "dwcp-runtime operator deliver",
     "dwcp-runtime operator drill",
     "dwcp-runtime operator send-vm",
+    "dwcp-runtime operator test-restore",
     "novacron audit-policy",
     "novacron ci",
     "novacron code-quality",
@@ -94,7 +98,7 @@ EXIT_CODE_COMMANDS: Final = (
     "novacron explain nowhere",
     "novacron rules > /dev/full",
     "novacron synth --root /nowhere",
-    "JSII_NODE=/bin/false novacron synth --check --no-cache",
+    "JSII_NODE=/bin/false novacron synth --check",
 )
 """Shell commands that exit with the same code on every computer, one for each meaning of an exit code."""
 

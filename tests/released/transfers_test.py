@@ -1,4 +1,4 @@
-"""The current `dwcp` resumes released transfers, reuses released indexes, and works with a released peer."""
+"""The current `dwcp` resumes released transfers, reuses released indexes, and works with the last release."""
 
 import json
 import os
@@ -22,8 +22,8 @@ def data(tmp_path):
 
 @pytest.fixture
 def released(tmp_path):
-    """The command that runs the released `dwcp` with its own modules."""
-    return released_dwcp("dwcp", tmp_path / "released")
+    """The command that runs the last release's `dwcp` with its own modules."""
+    return released_dwcp("v3_7_0/dwcp", tmp_path / "released")
 
 
 @pytest.fixture
@@ -33,9 +33,10 @@ def receive():
     The context does not wait for the receiver, because a sender retries until it can connect.
     """
 
-    def start(directory, dwcp=CURRENT):
+    def start(directory, dwcp=CURRENT, *options):
         (host,) = free_ports(1)
-        return host, running([*dwcp, "receive", str(directory), "--insecure", "--listen", host], lambda: None)
+        command = [*dwcp, "receive", str(directory), "--insecure", "--listen", host, *options]
+        return host, running(command, lambda: None)
 
     return start
 
@@ -96,16 +97,6 @@ def test_released_page_index_is_reused_to_send_only_changed_pages(data, receive)
 
 
 @pytest.mark.slow
-def test_get_from_a_released_receiver_asks_for_an_upgrade(data, released, receive):
-    host, receiver = receive(data / "sent", released)
-    with receiver:
-        command = [*CURRENT, "get", f"{host}/half.img", str(data / "got"), "--insecure"]
-        result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-    assert result.returncode == 7
-    assert "upgrade NovaCron there" in result.stderr
-
-
-@pytest.mark.slow
 @pytest.mark.parametrize("sender", ["released", "today"])
 def test_released_and_current_versions_transfer_files_in_both_directions(
     data, released, receive, tmp_path, sender
@@ -122,40 +113,21 @@ def test_released_and_current_versions_transfer_files_in_both_directions(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "argv",
-    [
-        ["send", "-", "{}/x", "--command", "echo x"],
-        ["send", "--dry-run", "{sent}", "{}/x"],
-        ["send", "-a", "--delete", "{sent}", "{}/x"],
-        ["send", "--in-place", "{sent}/half.img", "{}/x"],
-        ["ls", "{}"],
-        ["rm", "{}/x"],
-        ["check", "{sent}", "{}/x"],
-        ["get", "-a", "{}/x", "{sent}"],
-    ],
-    ids=" ".join,
-)
-def test_feature_that_a_released_receiver_lacks_is_refused_before_sending(
-    data, released, receive, tmp_path, argv
+@pytest.mark.parametrize("client", ["released", "today"])
+def test_released_and_current_versions_mirror_directories_in_both_directions(
+    released, receive, tmp_path, client
 ):
-    host, receiver = receive(tmp_path / "there", released)
+    source, copy = tmp_path / "source", tmp_path / "copy"
+    (source / "sub").mkdir(parents=True)
+    for name in ("kept", "sub/removed"):
+        (source / name).write_text(name)
+    client_dwcp, receiving_dwcp = (released, CURRENT) if client == "released" else (CURRENT, released)
+    host, receiver = receive(tmp_path / "there", receiving_dwcp, "--readable")
     with receiver:
-        filled = [word.replace("{}", host).replace("{sent}", str(data / "sent")) for word in argv]
-        command = [*CURRENT, *filled, "--insecure"]
-        result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-        assert result.returncode == 7, result.stderr
-        assert "upgrade" in result.stderr
-    assert [path.name for path in (tmp_path / "there").iterdir()] == [".dwcp"]
-    assert not list((tmp_path / "there/.dwcp").rglob("*.part"))
-
-
-@pytest.mark.slow
-def test_directory_is_sent_to_a_released_receiver_file_by_file(data, released, receive, tmp_path):
-    host, receiver = receive(tmp_path / "there", released)
-    with receiver:
-        sent = send(data / "sent", f"{host}/copy")
-    names = {path.name for path in (data / "sent").iterdir()}
-    assert sent["files"] == len(names)
-    for name in names:
-        assert (tmp_path / "there/copy" / name).read_bytes() == (data / "sent" / name).read_bytes()
+        send(f"{source}/", f"{host}/mirror", "-a", "--delete", dwcp=client_dwcp)
+        (source / "sub/removed").rename(source / "sub/added")
+        send(f"{source}/", f"{host}/mirror", "-a", "--delete", dwcp=client_dwcp)
+        command = [*client_dwcp, "get", "-a", f"{host}/mirror/", str(copy), "--insecure"]
+        subprocess.run(command, timeout=60, check=True)
+    files = {str(path.relative_to(copy)): path.read_text() for path in copy.glob("**/*") if path.is_file()}
+    assert files == {"kept": "kept", "sub/added": "sub/removed"}

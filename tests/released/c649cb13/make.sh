@@ -1,5 +1,5 @@
 #!/bin/bash
-# Creates the archives in this directory and public/c649cb1.json with the programs of release c649cb13. Run it
+# Creates the archives in this directory with the programs of release c649cb13. Run it
 # in a checkout of that release. Use a neutral path, because the data contains it: see ../README.md.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -24,7 +24,6 @@ dwcp-runtime consensus --insecure --name lab-0 --peers 'lab-{i}=127.0.73.{i+1}' 
   --data "$lab/member" --founding-grant "$lab/grant" &
 until curl -sf -X PUT --data-binary node-7 $host:9090/v1/keys/vm/42/owner; do sleep 1; done
 dwcp-runtime consensus snapshot --agent http://$host:9090
-python "$here/../public.py" $host > "$here/../public/c649cb1.json"
 kill $! && wait $!
 archive consensus "$lab" member grant
 rm -r "$lab"

@@ -1,10 +1,9 @@
 #!/bin/bash
-# Creates the archives in this directory and public/17b25c9.json with the programs of release 3.1.0. Run it in a
+# Creates the archives in this directory with the programs of release 3.1.0. Run it in a
 # checkout of 17b25c95. Use a neutral path, because the data contains it: see ../README.md.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 export PATH="$PWD/.venv/bin:$PWD/.novacron/bin:$PATH" PYTHONPATH="$PWD"
-host=127.0.73.1
 lab=$(mktemp -d)
 mkdir "$lab/points" "$lab/repository"
 
@@ -58,10 +57,4 @@ YAML
   novacron synth
 )
 archive repository "$lab/repository" --exclude=__pycache__ fleet generated argocd
-
-dwcp-runtime consensus --insecure --name lab-0 --peers 'lab-{i}=127.0.73.{i+1}' \
-  --data "$lab/member" --founding-grant "$lab/grant" &
-trap 'kill $! && wait $!; rm -r "$lab"' EXIT
-until curl -sf -X PUT --data-binary node-7 $host:9090/v1/keys/vm/42/owner; do sleep 1; done
-dwcp-runtime consensus snapshot --agent http://$host:9090
-python "$here/../public.py" $host > "$here/../public/17b25c9.json"
+rm -rf "$lab"

@@ -1,10 +1,9 @@
 #!/bin/bash
-# Creates the archives in this directory and public/d1bf0da.json with the programs of release 3.3.0. Run it in a
+# Creates the archives in this directory with the programs of release 3.3.0. Run it in a
 # checkout of d1bf0da9.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 export PATH="$PWD/.venv/bin:$PWD/.novacron/bin:$PATH" PYTHONPATH="$PWD"
-host=127.0.74.1
 lab=$(mktemp -d)
 mkdir "$lab/points" "$lab/repository"
 
@@ -42,10 +41,4 @@ tar -C "$lab/repository" -xf "$here/../v3_2_0/repository.tar.xz"
   novacron synth
 )
 archive repository "$lab/repository" --exclude=__pycache__ fleet generated argocd
-
-dwcp-runtime consensus --insecure --name lab-0 --peers 'lab-{i}=127.0.74.{i+1}' \
-  --data "$lab/member" --founding-grant "$lab/grant" &
-trap 'kill $! && wait $!; rm -rf "$lab"' EXIT
-until curl -sf -X PUT --data-binary node-7 $host:9090/v1/keys/vm/42/owner; do sleep 1; done
-dwcp-runtime consensus snapshot --agent http://$host:9090
-python "$here/../public.py" $host > "$here/../public/d1bf0da.json"
+rm -rf "$lab"

@@ -1,9 +1,8 @@
 #!/bin/bash
-# Creates repository.tar.xz and public/4319e97.json with the programs of release 3.4.0. Run it in a checkout of 4319e97c.
+# Creates repository.tar.xz with the programs of release 3.4.0. Run it in a checkout of 4319e97c.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 export PATH="$PWD/.venv/bin:$PWD/.novacron/bin:$PATH" PYTHONPATH="$PWD"
-host=127.0.75.1
 lab=$(mktemp -d)
 mkdir "$lab/repository"
 novacron --version 2>&1 | grep 'commit 4319e97c'
@@ -26,10 +25,4 @@ YAML
   tar --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner --exclude=__pycache__ -cf - \
     .github .gitignore fleet generated argocd | xz -9e > "$here/repository.tar.xz"
 )
-
-dwcp-runtime consensus --insecure --name lab-0 --peers 'lab-{i}=127.0.75.{i+1}' \
-  --data "$lab/member" --founding-grant "$lab/grant" &
-trap 'kill $! && wait $!; rm -rf "$lab"' EXIT
-until curl -sf -X PUT --data-binary node-7 $host:9090/v1/keys/vm/42/owner; do sleep 1; done
-dwcp-runtime consensus snapshot --agent http://$host:9090
-python "$here/../public.py" $host > "$here/../public/4319e97.json"
+rm -rf "$lab"

@@ -1,10 +1,9 @@
 #!/bin/bash
-# Creates the archives in this directory and public/847cab9.json with the programs of release 3.5.0. Run it in a
+# Creates the archives in this directory with the programs of release 3.5.0. Run it in a
 # checkout of 847cab96, with helm on the PATH.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 export PATH="$PWD/.venv/bin:$PWD/.novacron/bin:$PATH" PYTHONPATH="$PWD"
-host=127.0.76.1
 lab=$(mktemp -d)
 mkdir "$lab/restores" "$lab/repository"
 novacron --version 2>&1 | grep 'commit 847cab96'
@@ -71,10 +70,4 @@ YAML
   novacron synth
 )
 archive repository .github .gitignore renovate.json fleet generated argocd
-
-dwcp-runtime consensus --insecure --name lab-0 --peers 'lab-{i}=127.0.76.{i+1}' \
-  --data "$lab/member" --founding-grant "$lab/grant" &
-trap 'kill $! && wait $!; rm -rf "$lab"' EXIT
-until curl -sf -X PUT --data-binary node-7 $host:9090/v1/keys/vm/42/owner; do sleep 1; done
-dwcp-runtime consensus snapshot --agent http://$host:9090
-python "$here/../public.py" $host > "$here/../public/847cab9.json"
+rm -rf "$lab"

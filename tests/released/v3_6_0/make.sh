@@ -1,10 +1,9 @@
 #!/bin/bash
-# Creates the archives in this directory and public/f55ceb4.json with the programs of release 3.6.0. Run it in a
-# checkout of f55ceb4c, with helm, etcd and etcdutl on the PATH.
+# Creates the archives in this directory with the programs of release 3.6.0. Run it in a
+# checkout of f55ceb4c, with helm on the PATH.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 export PATH="$PWD/.venv/bin:$PWD/.novacron/bin:$PATH" PYTHONPATH="$PWD"
-host=127.0.76.1
 lab=$(mktemp -d)
 mkdir "$lab/restores" "$lab/repository"
 novacron --version 2>&1 | grep 'commit f55ceb4c'
@@ -67,10 +66,4 @@ PYTHON
   git gc -q --aggressive
 )
 archive repository .git/{HEAD,objects,packed-refs,refs} .github .gitignore renovate.json fleet generated argocd
-
-dwcp-runtime consensus --insecure --name lab-0 --peers 'lab-{i}=127.0.76.{i+1}' \
-  --data "$lab/member" --founding-grant "$lab/grant" &
-trap 'kill $! && wait $!; rm -rf "$lab"' EXIT
-curl -sf --retry 60 --retry-delay 1 --retry-all-errors -X PUT --data-binary node-7 $host:9090/v1/keys/vm/42/owner
-dwcp-runtime consensus snapshot --agent http://$host:9090
-python "$here/../public.py" $host > "$here/../public/f55ceb4.json"
+rm -rf "$lab"

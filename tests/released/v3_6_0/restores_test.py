@@ -1,38 +1,20 @@
 """The current restore commands read the records that the restores of release 3.6.0 left in a cluster."""
 
-import json
-from datetime import datetime
-
 import pytest
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.restore import retained
 from charts_py.restore.decisions.inventory import MEMBER_CLAIMS
-from tests.released.data import unpack
+from tests.released.saved_region import LEDGER, saved_region
 from tests.restore.model.objects import PV
 from tests.restore.terminal import Terminal, leftovers
-from tests.restore.world import CLAIMS, ETCD, REGION, STORE, World
+from tests.restore.world import CLAIMS, ETCD, REGION, STORE
 
 pytestmark = pytest.mark.slow
 
-LEDGER = "velero/novacron-restore"
 ORIGINAL = dict.fromkeys(CLAIMS, "before the restore")
 RESTORED = [claim for claim in CLAIMS if not claim.startswith("blog/")]
 """The backup does not include the blog."""
-
-
-def released_region(case, directory):
-    """Return the region as 3.6.0 left it. `make_restores.py` describes the cases."""
-    world = World(unpack("v3_6_0/restores", directory) / case)
-    saved = json.loads((world.directory / "cluster.json").read_text())
-    world.objects.clear()
-    world.objects.update(saved["objects"])
-    world.disks.clear()
-    world.disks.update(saved["disks"])
-    world.epochs, world.marks, world.snapshots = saved["epochs"], saved["marks"], saved["snapshots"]
-    world.revision, world.time = saved["revision"], datetime.fromisoformat(saved["timestamp"])
-    assert world.objects["configmaps"][LEDGER]["data"]["format"] == "3"
-    return world
 
 
 def unused_volumes(world):
@@ -40,7 +22,7 @@ def unused_volumes(world):
 
 
 def test_history_on_the_volumes_is_enough_to_undo_a_restore(tmp_path):
-    world = released_region("finished", tmp_path)
+    world = saved_region("v3_6_0", "finished", tmp_path)
     assert world.contents() == ORIGINAL | dict.fromkeys(RESTORED, "good")
     del world.objects["configmaps"][LEDGER]
     assert sorted(each.claim for each in unused_volumes(world) if each.used_by_undo) == sorted(RESTORED)
@@ -53,7 +35,7 @@ def test_history_on_the_volumes_is_enough_to_undo_a_restore(tmp_path):
 
 
 def test_undo_is_not_repeated_and_a_switch_reverses_it(tmp_path):
-    world = released_region("undone", tmp_path)
+    world = saved_region("v3_6_0", "undone", tmp_path)
     with pytest.raises(UserError, match="already been undone"):
         Terminal(world).undo(replace_keys=True)
 
@@ -69,7 +51,7 @@ def test_undo_is_not_repeated_and_a_switch_reverses_it(tmp_path):
     [("restore", "good"), ("cancel", "before the restore"), ("undo", "before the restore")],
 )
 def test_restore_that_was_killed_during_the_switch_can_be_ended(tmp_path, command, content):
-    world = released_region("interrupted", tmp_path)
+    world = saved_region("v3_6_0", "interrupted", tmp_path)
     assert world.disk_of(ETCD) is None
 
     getattr(Terminal(world), command)()
@@ -78,7 +60,7 @@ def test_restore_that_was_killed_during_the_switch_can_be_ended(tmp_path, comman
 
 
 def test_switch_to_one_surviving_etcd_disk_attaches_those_of_the_other_members(tmp_path):
-    world = released_region("survived", tmp_path)
+    world = saved_region("v3_6_0", "survived", tmp_path)
     del world.objects["configmaps"][LEDGER]
     survivors = {each.claim: each.name for each in unused_volumes(world) if each.origin == "survivor"}
     assert survivors.keys() == {*MEMBER_CLAIMS[:3], STORE}
