@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import get_args
 
 from charts_py import contexts
-from charts_py.commands import ROOT_OPTION, exit_codes, restore_output, restore_plan, restore_volumes
+from charts_py.commands import ROOT_OPTION, exit_codes, restore_output, restore_volumes
 from charts_py.commands.restore_output import GUIDE
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
@@ -47,25 +47,18 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         example=EXAMPLE,
         **exit_codes.help_options(*EXIT_CODES),
     )
-    _add_shared_arguments(run_parser)
+    _add_source_arguments(run_parser)
     _add_scope_arguments(run_parser)
     _add_execution_arguments(run_parser)
-    run_parser.add_argument("--until", metavar="STEP", help="stop after this step of `novacron restore plan`")
+    run_parser.add_argument(
+        "--until",
+        metavar="STEP",
+        help="stop after this step: check, download, retain, secrets, postgresql, empty-etcd, etcd, volumes, "
+        "clean-up or verify. A restore has only the steps that it needs. Run the command again to continue",
+    )
     run_parser.add_argument(
         "--start-over", action="store_true", help="start a new restore instead of continuing the previous one"
     )
-
-    plan_parser = commands.add_parser(
-        "plan",
-        help="print the steps of a restore and the equivalent Velero objects",
-        description="Print the steps of `novacron restore run`, each with the command that runs it, and the "
-        "equivalent Velero objects. This command does not access a cluster. If the region was removed "
-        "from the fleet, its settings are read from the Git history of fleet/.",
-        example="novacron restore plan production/us-east-1 --after cluster --output restore.yaml",
-        **exit_codes.help_options(),
-    )
-    _add_shared_arguments(plan_parser)
-    plan_parser.add_argument("--output", type=Path, metavar="FILE", help="write the manifests to this file")
 
     cancel_parser = commands.add_parser(
         "cancel",
@@ -173,7 +166,7 @@ def _add_execution_arguments(command: argparse.ArgumentParser) -> None:
     )
 
 
-def _add_shared_arguments(command: argparse.ArgumentParser) -> None:
+def _add_source_arguments(command: argparse.ArgumentParser) -> None:
     _add_region_arguments(command, "the region whose backup you want to restore")
     command.add_argument(
         "--after",
@@ -259,8 +252,6 @@ def _run(arguments: argparse.Namespace) -> int:
             "restores it into another region"
         )
     target = source.region if arguments.after else _target_region(arguments, source.region)
-    if arguments.restore_command == "plan":
-        return restore_plan.print_plan(arguments, source, target)
     parts = _parts(arguments, arguments.skip_volume or ())
     for option in ("after", "into", "keep_volumes", "replace_keys"):
         if parts and getattr(arguments, option):

@@ -24,8 +24,6 @@ class LocatedRegion:
 
     region: Region
     source: str
-    commit: str | None = None
-    """The last commit that contains the region, if it has since been removed from the fleet."""
 
 
 def in_fleet(root: Path, name: str, environment: str | None) -> LocatedRegion | None:
@@ -72,7 +70,7 @@ def in_history(root: Path, name: str, environment: str | None) -> LocatedRegion:
         region = select_region(environments, name, environment)
         if region is not None:
             source = f"{FLEET_DIR}/{region.environment}{SUFFIX} at commit {commit[:12]}, {day}"
-            return LocatedRegion(region=region, source=source, commit=commit)
+            return LocatedRegion(region=region, source=source)
     raise UserError(
         f"region {region_path} was not found in {FLEET_DIR}/ or in its Git history{unreadable}. "
         "Correct the name, "

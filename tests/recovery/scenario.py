@@ -122,8 +122,8 @@ def _repeat_finished_restore(lab: Lab) -> None:
 
 def _restore_with_full_disk(lab: Lab) -> None:
     site = lab.site
-    plan = lab.shell(f"novacron restore plan {REGION} --after data --replace-keys --backup wrong --json")
-    check, download, *_ = (step["command"] for step in json.loads(plan)["steps"])
+    command = f"novacron restore run {REGION} --after data --backup wrong --replace-keys"
+    check, download = f"{command} --until check", f"{command} --until download"
     before = data.live_objects(site)
 
     site.storage.full_claims, site.storage.slow_claims = {"invoices"}, {"uploads"}

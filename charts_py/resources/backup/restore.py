@@ -10,12 +10,11 @@ import hashlib
 from collections.abc import Sequence
 from typing import Any, Final, Literal
 
-from charts_py.contract import labels, names
+from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes.snapshot_restore import restore_spec
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Copies
-from charts_py.resources.backup.backup import included_namespaces
 from charts_py.resources.backup.locations import API_VERSION, read_only_location
 from charts_py.resources.objects import manifest
 
@@ -29,21 +28,6 @@ RUN_LABEL: Final = f"{names.API_GROUP}/restore"
 """The ID of the restore that created a temporary object."""
 
 VELERO_RESTORE_LABEL: Final = "velero.io/restore-name"
-
-
-def manifests(source: Region, target: Region | None, loss: Loss | None, backup: str) -> list[Manifest]:
-    """Describe a restore in place or, without a `loss`, into another region."""
-    if loss is None:
-        # Readers of the plan's JSON rely on the positions and names of the first two objects.
-        location, *other_locations = foreign_locations(source, target)
-        snapshot = snapshot_restore(backup)
-        snapshot["metadata"]["name"] = location["metadata"]["name"]
-        return [location, snapshot, *other_locations]
-    namespaces = [names.NAMESPACE] if loss == "namespace" else included_namespaces(source)
-    restores = [snapshot_restore(backup), volumes_restore(backup, namespaces)]
-    if loss != "data":
-        restores.append(_secrets_restore(backup, namespaces))
-    return restores
 
 
 def staging_namespace(run_id: str, namespace: str = "") -> str:
@@ -82,18 +66,6 @@ def volumes_restore(backup: str, namespaces: Sequence[str], run_id: str = "") ->
         "itemOperationTimeout": _VOLUMES_TIMEOUT,
     }
     return _restore("files", run_id, spec)
-
-
-def _secrets_restore(backup: str, namespaces: Sequence[str]) -> Manifest:
-    # The operator reissues its own Secrets, possibly under a new CA.
-    not_from_operator = {"key": labels.MANAGED_BY_KEY, "operator": "NotIn", "values": [names.OPERATOR]}
-    spec = {
-        "backupName": backup,
-        "includedNamespaces": list(namespaces),
-        "includedResources": ["secrets"],
-        "labelSelector": {"matchExpressions": [not_from_operator]},
-    }
-    return _restore("secrets", "", spec)
 
 
 def restore_name(content: str, run_id: str = "") -> str:

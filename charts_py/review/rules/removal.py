@@ -35,7 +35,7 @@ _BACKUPS: Final = Risk(
     RiskRule.BACKUPS_END,
     "it no longer creates or stores backups",
     "make sure that another object covers the same data",
-    fleet_advice="; novacron restore plan finds existing Velero backups",
+    fleet_advice="; velero backup get lists the existing backups",
 )
 _WORKLOAD: Final = Risk(RiskRule.WORKLOAD_REMOVED, "its pods stop", "make sure that nothing depends on them")
 _ROUTE: Final = Risk(RiskRule.ROUTE_REMOVED, "clients that use it lose their route", "move the clients first")
