@@ -9,7 +9,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
 
-from charts_py.causes.app_sources import AppSource, Line, is_from_app, overlaps, read_sources
+from charts_py.causes.app_sources import AppSource, Line, is_from_app, overlaps
 from charts_py.causes.attribution import changed_fields, pointer_to_path, source_at
 from charts_py.causes.line_edits import SourceText
 from charts_py.contract import path_checks
@@ -44,7 +44,6 @@ class AppPatches:
         directory = self._root / GENERATED / region.path
         if not path_checks.is_dir(directory):
             return
-        recorded = read_sources(directory)
 
         for path, original in _built_in_objects(region).items():
             identity = ObjectId.of(original)
@@ -53,12 +52,7 @@ class AppPatches:
                 continue
             generated = (parse_objects(content) or {}).get(identity)
 
-            if recorded:
-                sources = [source for source in recorded if source.object == identity]
-            elif generated is None:
-                sources = self._removal(identity)
-            else:
-                sources = self._patches(original, generated)
+            sources = self._removal(identity) if generated is None else self._patches(original, generated)
             for source in sources:
                 yield AppPatch(source, value_at_field(generated, source.field))
 

@@ -2,19 +2,12 @@ from dataclasses import replace
 
 import pytest
 
-from charts_py.causes.app_sources import AppSource, parse_sources, source_of
+from charts_py.causes.app_sources import AppSource, source_of
 from charts_py.contract.manifest import ObjectId
 
 WEB = ObjectId(group="apps", kind="Deployment", namespace="shop", name="web")
 CREATED = AppSource(object=WEB, action="created", field="", file="fleet/app/my app.py", line=3)
 PATCHED = replace(CREATED, action="patched", field="spec.template", line=9)
-
-
-def test_source_map_of_an_earlier_release_is_read_without_its_unreadable_lines():
-    content = b'["created", "Deployment.apps shop/web", "", "fleet/app/my app.py", 3]\n'
-    content += b'["patched", "Deployment.apps shop/web", "spec.template", "fleet/app/my app.py", 9]\n'
-    content += b'<<<<<<< HEAD\n["moved", "A b", "", "f", 1]\n\xff\n[]\n'
-    assert parse_sources(content) == [CREATED, PATCHED]
 
 
 @pytest.mark.parametrize(

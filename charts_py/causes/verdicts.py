@@ -10,20 +10,19 @@ import datetime
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cache, cached_property, lru_cache
+from functools import cache, cached_property
 from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from charts_py.causes.app_edits import AppEdits, changed_words
-from charts_py.causes.app_sources import AppSource, is_from_app, overlaps, read_sources, source_of
+from charts_py.causes.app_sources import is_from_app, overlaps
 from charts_py.causes.changed_configurations import changed_configurations
 from charts_py.causes.fleet_versions import FleetVersions
 from charts_py.causes.manifest_causes import ManifestCauses
 from charts_py.causes.setting_changes import ABSENT, SettingChange
 from charts_py.contract import path_checks
 from charts_py.contract.grouping import group_by
-from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import (
     APP,
     ARGOCD,
@@ -37,7 +36,7 @@ from charts_py.contract.waivers import utc_today
 from charts_py.fleet.raw_file import RawFleetFile, read_raw_fleet_file
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.git import file_at, read_at_commit, read_file
-from charts_py.review.change import Change, changes
+from charts_py.review.change import changes
 from charts_py.review.fleet.locations import is_user_manifest
 from charts_py.review.model import Verdict
 from charts_py.review.redact import redacted
@@ -118,7 +117,6 @@ class Sources:
         self._fleet = cache(self._read_fleet)
         self._replays: dict[str, Replay] = {}
         self._has_app = APP in self._paths or path_checks.is_file(root / APP)
-        self._source_map = lru_cache(maxsize=1)(self._read_source_map)
         self._app_edits = AppEdits(root, sources, self._read_at_base)
         self._unmatched_app_lines: list[Cause | str] = []
         self._manifests = ManifestCauses(root, sources, self._read_at_base, self.fleet_file)
@@ -284,12 +282,11 @@ class Sources:
         environment, _, region = occurrence.cluster.partition("/")
         fleet = self._fleet(environment)
         edits = fleet.edits_in(region)
-        recorded = self._recorded_lines(occurrence)
 
-        causes = list(recorded)
+        causes: list[Cause | str] = []
         is_explained = True
         for change in changed_words(occurrence.verdict):
-            lines = recorded or self._app_edits.lines_of(change, occurrence.verdict.object)
+            lines = self._app_edits.lines_of(change, occurrence.verdict.object)
             settings = list(filter(change.matches, edits))
             causes += lines
             causes += [fleet.cause(edit) for edit in settings if edit.is_app_value or not has_other_causes]
@@ -305,19 +302,6 @@ class Sources:
         # The app may have computed the remaining changes.
         values = [fleet.cause(edit) for edit in edits if edit.is_app_value]
         return [*causes, *self._unmatched_app_lines, *values]
-
-    def _recorded_lines(self, occurrence: _Occurrence) -> list[Cause | str]:
-        """Return the object's lines in changed files, if the working tree has an old source map."""
-        verdict = occurrence.verdict
-        sources = self._source_map(occurrence.cluster).get(verdict.object, ())
-        fields = [_indexed_path(change) for change in verdict.changes] or [""]
-
-        lines: list[Cause | str] = []
-        for field in fields:
-            source = source_of(sources, verdict.object, field)
-            if source is not None and source.file in self._paths:
-                lines.append(replace(source.cause, file=self._name(source.file)))
-        return lines
 
     def _possible_app_inputs(self, fleet: FleetVersions, region: str) -> list[Cause | str]:
         """Return the changes that the app may have read, for an object that no edit accounts for directly."""
@@ -460,14 +444,6 @@ class Sources:
             replay = Replay(self._root / "fleet", fleet.old, fleet.new.root, fleet.edits)
             self._replays[fleet.environment] = replay
         return self._replays[fleet.environment]
-
-    def _read_source_map(self, cluster: str) -> dict[ObjectId, list[AppSource]]:
-        return group_by(read_sources(self._root / GENERATED / cluster), lambda source: source.object)
-
-
-def _indexed_path(change: Change) -> str:
-    """Return the path of a change in the notation of the app's source map, with list entries by index."""
-    return "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in change.steps)[1:]
 
 
 def _differs_along(steps: Sequence[str | int], first: Any, second: Any) -> bool:

@@ -92,13 +92,3 @@ def test_diff_tells_equal_edits_of_two_teams_apart(fleet):
 
     fleet.change(MAIN, "    import cart; cart.add(chart)\n", "")
     assert causes(fleet) == [[f"{MAIN}:30:1: (removed)"]]
-
-
-def test_diff_reads_the_source_map_of_an_earlier_release(fleet):
-    fleet.commit()
-    fleet.write(
-        "generated/production/eu-west-1/app.sources",
-        f'["created", "Deployment.apps shop/web", "", "{MAIN}", 27]',
-    )
-    fleet.change(MAIN, "1.4.2", "1.5.0")
-    assert f"{MAIN}:27:1" in causes(fleet)[0]

@@ -1,12 +1,10 @@
 """The upgrade of an unchanged fleet repository of release 3.1.0 deletes nothing and hides no new access."""
 
-import json
 import shutil
 
 import pytest
 import yaml
 
-from charts_py.causes.app_sources import find_source_files, parse_sources
 from charts_py.fleet.read import read_fleet
 from charts_py.output.generator_version import VERSION_FILE, newer_version
 from tests.in_process_cli import novacron_output
@@ -23,22 +21,6 @@ def released(tmp_path):
 @pytest.fixture(scope="module")
 def upgrade(tmp_path_factory):
     return run_upgrade("v3_1_0/repository", tmp_path_factory.mktemp("upgrade"))
-
-
-def app_sources(root):
-    entries = set()
-    for file in find_source_files(root / "generated/lab/lab-1"):
-        entries.update(parse_sources(file.read_bytes()))
-    return entries
-
-
-def test_every_line_of_the_source_map_is_readable(released):
-    _header, *lines = (released / "generated/lab/lab-1/app.sources").read_text().splitlines()
-    rows = [
-        [source.action, str(source.object), source.field, source.file, source.line]
-        for source in app_sources(released)
-    ]
-    assert sorted(rows) == sorted(map(json.loads, lines)) != []
 
 
 def test_minimum_version_is_readable(released):
