@@ -9,7 +9,6 @@ from charts_py.commands import cluster_option, exit_codes, fetch_option
 from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
-from charts_py.contract.rule_aliases import current_rule_id
 from charts_py.contract.schema.patterns import KUBERNETES
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
@@ -38,7 +37,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--ignore",
-        type=current_rule_id,
         action="append",
         default=[],
         metavar="RULE",

@@ -6,7 +6,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, Literal
 
-from charts_py.contract.rule_aliases import current_rule_id
 from charts_py.contract.schema.setting import optional, setting
 
 CHECKS: Final = "checks"
@@ -44,13 +43,6 @@ class Checks:
         "of a `cdk8s.Helm` in it, such as `shop/redis`.",
         default_factory=dict,
     )
-
-    def level_of(self, rule: str) -> Level | None:
-        """Return the last entry of `rules` that names a rule by its ID or by an alias."""
-        for name, level in reversed(list(self.rules.items())):
-            if current_rule_id(name) == rule:
-                return level
-        return None
 
     def of_chart(self, chart: str) -> Checks:
         """Return the severities for a chart. A Helm chart inherits those of its cdk8s chart."""

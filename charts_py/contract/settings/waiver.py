@@ -5,7 +5,6 @@ from __future__ import annotations
 import datetime
 from dataclasses import dataclass
 
-from charts_py.contract.rule_aliases import current_rule_id
 from charts_py.contract.schema.patterns import DATE, RULE_ID
 from charts_py.contract.schema.setting import setting
 
@@ -31,7 +30,7 @@ class Waiver:
         return self.last_day is None or self.last_day < today
 
     def matches(self, rule: str, *names: str) -> bool:
-        return current_rule_id(self.rule) == rule and self.object in names
+        return self.rule == rule and self.object in names
 
 
 def parse_date(text: str) -> datetime.date | None:

@@ -13,7 +13,6 @@ from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD
-from charts_py.contract.rule_aliases import RULE_ALIASES
 from charts_py.resources.argocd import rollout
 from charts_py.resources.prerequisites.externals import externals
 from charts_py.validation.checks import patches, standbys, synced_objects, waivers
@@ -157,10 +156,7 @@ _RULES_OF_OTHER_STEPS: Final = (
 )
 
 RULES_BY_ID: Final = {rule.id: rule for rule in (*RULES, *ARGOCD_RULES, *_RULES_OF_OTHER_STEPS)}
-RULE_DOCS: Final = {
-    **{rule.id: rule.doc for rule in RULES_BY_ID.values()},
-    **{old: f"An alias of {new}." for old, new in RULE_ALIASES.items()},
-}
+RULE_DOCS: Final = {rule.id: rule.doc for rule in RULES_BY_ID.values()}
 """The description of every rule by its ID, including the rules about waivers."""
 
 

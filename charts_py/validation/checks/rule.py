@@ -37,7 +37,7 @@ class RuleSeverity(Enum):
 @dataclass(frozen=True)
 class Rule:
     id: str
-    """Waivers refer to it, so a renamed rule needs an entry in `contract/rule_aliases.py`."""
+    """Waivers and `checks.rules` refer to it, so renaming a rule needs an upgrade step."""
     severity: RuleSeverity
     doc: str
     """The condition that the rule enforces, in one line."""
@@ -52,7 +52,7 @@ class Rule:
         """Return the severity of a finding about a user's object."""
         if self.severity is RuleSeverity.ERROR:
             return "error"
-        if configured := checks.level_of(self.id):
+        if configured := checks.rules.get(self.id):
             return configured
         if self.severity in (RuleSeverity.STYLE, RuleSeverity.REFERENCE):
             return checks.style

@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import Final
 
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.rule_aliases import current_rule_id
 from charts_py.contract.settings.checks import CHECKS, Checks, Level
 from charts_py.resources.monitoring import add_on_targets
 from charts_py.validation.checks.registry import INVALID_SETTING, RULES_BY_ID
@@ -50,7 +49,7 @@ def _is_at_most_a_warning(finding: Finding) -> bool:
 
 
 def _level(rule: str, checks: Checks) -> Level:
-    return RULES_BY_ID[current_rule_id(rule)].level(checks)
+    return RULES_BY_ID[rule].level(checks)
 
 
 def invalid_settings(cluster: str, checks: Checks) -> Iterator[Finding]:
@@ -59,7 +58,7 @@ def invalid_settings(cluster: str, checks: Checks) -> Iterator[Finding]:
     for chart in checks.charts.values():
         keys.update(chart.rules)
     for rule in sorted(keys):
-        if current_rule_id(rule) in _CONFIGURABLE:
+        if rule in _CONFIGURABLE:
             continue
         if rule in RULES_BY_ID:
             message = (

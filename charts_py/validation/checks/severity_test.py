@@ -1,11 +1,8 @@
 import pytest
 
-from charts_py.contract.rule_aliases import RULE_ALIASES
 from charts_py.contract.settings.checks import ChartChecks, Checks
-from charts_py.contract.settings.waiver import Waiver
-from charts_py.contract.waivers import utc_today
 from charts_py.validation.checks.severity import assign_severity, invalid_settings
-from charts_py.validation.checks.waivers import apply, parse_object_id
+from charts_py.validation.checks.waivers import parse_object_id
 from charts_py.validation.finding import Finding
 
 WEB, API = (
@@ -67,17 +64,6 @@ def test_checks_of_a_chart_are_merged_over_those_of_the_region(chart: str, rule:
 def test_unknown_rule_of_a_chart_is_an_error() -> None:
     checks = Checks(charts={"shop": ChartChecks(rules={"request-missing": "ignore"})})
     assert [finding.object.name for finding in invalid_settings("lab/a", checks)] == ["request-missing"]
-
-
-@pytest.mark.parametrize(("old", "new"), RULE_ALIASES.items())
-def test_former_rule_id_works_in_checks_and_waivers(old: str, new: str) -> None:
-    checks = Checks(rules={new: "error"}, charts={"shop": ChartChecks(rules={old: "ignore"})})
-    finding = Finding(new, "lab/a", WEB, "", "", chart="shop")
-    assert not list(invalid_settings("lab/a", checks))
-    assert assign_severity([finding], checks, {WEB})[0].severity == "ignore"
-
-    waiver = Waiver(rule=old, object=str(WEB), reason="It is a test.", expires="2999-01-01")
-    assert apply([finding], [waiver], today=utc_today(), cluster="lab") == []
 
 
 @pytest.mark.parametrize("rule", ["field-invalid", "route-backend-missing"])

@@ -10,7 +10,6 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.risks import RISK_DOCS
-from charts_py.contract.rule_aliases import current_rule_id
 from charts_py.contract.settings.environment import Environment
 from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import EXPIRED, UNUSED, UNWAIVABLE, find_waiver
@@ -25,19 +24,6 @@ RULES: Final = (
     ),
     Rule(UNUSED, RuleSeverity.ERROR, "Every waiver matches a finding."),
 )
-
-RELAXED: Final = frozenset(
-    [
-        *("api-replicas-out-of-range", "consensus-on-spot-nodes", "quota-too-small"),
-        # These refused some objects that the API server accepts.
-        *("schema", "object-name-invalid", "hpa-bounds-invalid"),
-        # These did not know the Secrets that operators create or merge.
-        *("secret-missing", "secret-key-missing", "secret-made-twice", "issuer-secret-missing"),
-        *("gateway-secret-missing", "monitor-secret-missing", "ingress-backend-missing"),
-        *("backup-credential-missing", "postgresql-archive-closed", "redis-reference-missing"),
-    ]
-)
-"""Rules that were stricter in an earlier release, whose waivers may no longer match a finding."""
 
 EXPIRY_NOTICE: Final = datetime.timedelta(days=14)
 
@@ -101,7 +87,7 @@ def waiver_findings(
         elif waiver.rule in UNWAIVABLE:
             message = f"findings of {waiver.rule} cannot be waived. Fix the finding and remove the waiver."
             findings.append(_finding(cluster, UNUSED, waiver, message))
-        elif not matches and not _is_relaxed(waiver):
+        elif not matches:
             findings.append(_finding(cluster, UNUSED, waiver, _unused_message(waiver, subjects)))
     return findings
 
@@ -133,16 +119,6 @@ def tolerated_expiries(environments: Sequence[Environment], today: datetime.date
         for waiver in environment.waivers
         if waiver.rule not in RISK_DOCS and waiver.is_expired(today)
     ]
-
-
-def _is_relaxed(waiver: Waiver) -> bool:
-    # Released versions reported a SOPS-encrypted Secret as plain text.
-    is_sops_waiver = waiver.rule == "secret-in-plain-text" and parse_object_id(waiver.object).kind == "Secret"
-    # They also reported the Role and the ServiceAccounts that Kubernetes creates in kube-system as missing.
-    is_built_in_waiver = waiver.rule == "role-subject-missing" or (
-        waiver.rule == "role-missing" and parse_object_id(waiver.object).namespace == "kube-system"
-    )
-    return current_rule_id(waiver.rule) in RELAXED or is_sops_waiver or is_built_in_waiver
 
 
 def _expired_message(waiver: Waiver, matching: int) -> str:

@@ -45,9 +45,9 @@ def test_expired_waiver_is_reported_and_suppresses_nothing() -> None:
     ]
 
 
-@pytest.mark.parametrize("rule", ["api-replicas-out-of-range", "consensus-on-spot-nodes", "quota-too-small"])
-def test_waiver_of_a_relaxed_rule_may_match_nothing(rule: str) -> None:
-    assert after_waivers([], waiver(rule=rule)) == []
+@pytest.mark.parametrize("rule", ["schema", "secret-missing", "role-subject-missing", "quota-too-small"])
+def test_waiver_that_matches_nothing_is_reported_for_any_rule(rule: str) -> None:
+    assert after_waivers([], waiver(rule=rule)) == [("waiver-unused", "test", OBJECT)]
 
 
 @pytest.mark.parametrize(
@@ -85,13 +85,6 @@ def test_waiver_causes_a_warning_in_its_last_two_weeks(expires: str, warned: boo
     lines = expiry_warnings(lab, TODAY)
     assert len(lines) == warned
     assert all(f"expires on {expires}" in line for line in lines)
-
-
-def test_waiver_that_a_sops_secret_used_to_need_stays_valid() -> None:
-    assert (
-        after_waivers([], *(waiver(rule, "Secret shop/db") for rule in ("secret-in-plain-text", "schema")))
-        == []
-    )
 
 
 def test_every_environment_can_waive_a_finding_about_its_own_argo_cd() -> None:
