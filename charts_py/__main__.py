@@ -16,7 +16,7 @@ from charts_py.synth.streams import print_diagnostic
 
 
 def _handle_arguments() -> None:
-    """Print the help and exit, if an argument asks for that. The program has no other options."""
+    """Print the help and exit, if an argument asks for that. Refuse any other argument."""
     parser = CommandParser(
         prog="python -m charts_py",
         description="Run `novacron synth` in the current directory. This is the app that cdk8s.yaml names. "
@@ -30,12 +30,15 @@ def _handle_arguments() -> None:
         parser.print_help()
         parser.exit()
     if arguments:
-        # Earlier releases accepted any argument, so this is not an error.
-        print_diagnostic(f"warning: ignoring {' '.join(arguments)}. To pass options, run `novacron synth`.")
+        parser.error(f"unrecognized arguments: {' '.join(arguments)}. To pass options, run `novacron synth`")
 
 
 def _run() -> int:
-    _handle_arguments()
+    try:
+        _handle_arguments()
+    except UserError as error:
+        print_diagnostic(str(error))
+        return error.exit_code
 
     # The CLI deletes this directory before each run, which is why it is never generated/.
     output = os.environ.get(OUTPUT_VARIABLE)

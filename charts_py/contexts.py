@@ -47,11 +47,9 @@ def for_region(root: Path, region: Region, option: str | None, *, or_current: bo
     if option or (or_current and region.context is None and not _records_contexts(_fleet_if_valid(root))):
         return Kubectl(root, option)
 
-    # For `in-cluster`, the manual of 3.5 told users to give their context that name.
-    for name in (region.context or region.cluster, region.kube_context):
-        kubectl = Kubectl(root, name)
-        if kubectl.has_context():
-            return kubectl
+    kubectl = Kubectl(root, region.kube_context)
+    if kubectl.has_context():
+        return kubectl
 
     if region.context is not None:
         raise _missing_context(region.context, region.path)

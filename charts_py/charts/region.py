@@ -76,8 +76,6 @@ class RegionChart(cdk8s.Chart):
     """
 
     LAYER: ClassVar[str]
-    PART: ClassVar[str]
-    """An alias of `LAYER`. Setting either one in a subclass sets both."""
 
     region: Region
     """The region that the objects belong to."""
@@ -86,9 +84,9 @@ class RegionChart(cdk8s.Chart):
 
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()
-        layer = vars(cls).get("LAYER") or vars(cls).get("PART")
-        if layer:
-            cls.LAYER = cls.PART = layer
+        if "PART" in vars(cls):
+            # If it were ignored, the chart would generate its base class's layer instead.
+            raise TypeError(f"{cls.__name__} sets PART, which does not select a layer; rename it to LAYER")
 
     def __init__(
         self,

@@ -14,7 +14,6 @@ from charts_py import (
     ObjectId,
     Region,
     RegionApp,
-    RegionChart,
     load_region,
     render,
     settings,
@@ -139,8 +138,6 @@ def test_construct_refuses_an_invalid_region() -> None:
         Api(cdk8s.Chart(cdk8s.App(), "own"), "api", region=region)
 
 
-def test_part_is_an_alias_of_layer():
-    class Agents(RegionChart):
-        PART = "dwcp"
-
-    assert (CoreChart.PART, Agents.LAYER) == ("core", "dwcp")
+def test_subclass_that_sets_part_is_refused_instead_of_generating_another_layer():
+    with pytest.raises(TypeError, match=r"Agents sets PART.*rename it to LAYER"):
+        type("Agents", (CoreChart,), {"PART": "dwcp"})

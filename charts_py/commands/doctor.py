@@ -94,7 +94,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         OPTION,
-        "--try-policies",
         action="store_true",
         help="with --cluster: also test network policies, DNS and the backup buckets, using temporary "
         f"objects in the namespaces {NAMESPACE} and velero",

@@ -67,9 +67,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="store_true",
         help="list every warning and how to silence it, instead of at most three lines; --json implies it",
     )
-    parser.add_argument(
-        "--no-cache", action="store_true", help="has no effect; every run generates all manifests"
-    )
     parser.add_argument("--json", action="store_true", help="print the result as JSON")
     parser.add_argument("--root", **ROOT_OPTION)
 

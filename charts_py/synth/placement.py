@@ -179,7 +179,7 @@ def removed_objects(app: RegionApp, synthesized: Sequence[Synthesized]) -> dict[
     """Return NovaCron's objects that the app removed from the construct tree, by construct path."""
     present = {each.path for each in synthesized}
     initial = {
-        f"{chart.PART}/{name}/{id}": identity
+        f"{chart.LAYER}/{name}/{id}": identity
         for chart in app.layers
         for name, component in chart.components.items()
         for id, identity in initial_objects(component).items()

@@ -179,7 +179,7 @@ def test_fleet_without_a_context_synthesizes_and_gets_the_fix(tmp_path, kubeconf
         assert "fleet/lab.yaml" in result.stdout + result.stderr
 
     add_alias("in-cluster")
-    assert "Using context in-cluster " in novacron(fleet, "restore", "cancel", "eu").stderr
+    assert "the kubeconfig has no context eu" in novacron(fleet, "restore", "cancel", "eu").stderr
 
 
 @long

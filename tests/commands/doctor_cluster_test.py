@@ -280,7 +280,7 @@ def test_policy_probe_fails_when_the_cluster_ignores_policies(cluster: FakeClust
 @pytest.mark.long(seconds=50)
 def test_dns_probe_names_the_setting_if_only_the_policies_block_dns(cluster, kubeconfig):
     cluster.policies_block_dns = True
-    result = doctor(kubeconfig, "eu-west-1", "--try-policies")
+    result = doctor(kubeconfig, "eu-west-1", "--probe")
     (line,) = [each for each in result.stdout.splitlines() if "MISSING" in each]
     assert "`network: {dnsAnywhere: true}`" in line
     assert not cluster.objects

@@ -522,6 +522,6 @@ def test_helm_that_hangs_fails_at_its_line(fleet, monkeypatch):
     write_program(fleet.root / "helm", "exec sleep 20")
     write_app(fleet, 'cdk8s.Helm(chart, "a", chart="c", helm_executable="./helm")')
 
-    result = run_program(sys.executable, "-m", "charts_py", "synth", cwd=fleet.root)
+    result = run_program(sys.executable, "-m", "charts_py", cwd=fleet.root)
     assert result.returncode == 2
     assert re.search(r"main\.py:6:.* helm did not finish within 300 seconds", result.stderr)

@@ -135,7 +135,7 @@ def test_synth_leaves_no_value_in_the_temporary_directory(fleet, tmp_path_factor
     monkeypatch.setenv("RELEASE", json.dumps({"values": {key: {"pass": MARKER}}}))
 
     # A Node.js process that is already running would not see TMPDIR.
-    command = [sys.executable, "-m", "charts_py", "synth"]
+    command = [sys.executable, "-m", "charts_py"]
     result = subprocess.run(command, cwd=fleet.root, capture_output=True, text=True, check=False)
 
     assert result.returncode == code, result.stderr

@@ -117,3 +117,11 @@ def test_help_lists_each_command_once_and_the_daily_ones_first():
     text = cli.build_parser([]).format_help()
     assert re.findall(r"^  ([a-z][a-z-]+)  ", text, re.MULTILINE) == list(cli.COMMANDS)
     assert text.index("daily work:\n  synth") < text.index("set up a fleet:") < text.index("options:")
+
+
+@pytest.mark.slow
+def test_module_refuses_an_argument_instead_of_writing_the_manifests(tmp_path):
+    result = run_program(sys.executable, "-m", "charts_py", "--check", cwd=tmp_path)
+    assert result.returncode == 2
+    assert "unrecognized arguments: --check. To pass options, run `novacron synth`" in result.stderr
+    assert not list(tmp_path.iterdir())
