@@ -155,7 +155,7 @@ def test_only_crds_are_parsed_and_scalars_are_read_as_kubernetes_does():
     ]
 
 
-@pytest.mark.parametrize("content", [b"a: [", b"\x00\xff", b"a: b: c"])
+@pytest.mark.parametrize("content", [b"a: [", b"a: \xff", b"a: b: c"])
 def test_invalid_yaml_raises_user_error(content):
     with pytest.raises(UserError, match="widgets: not valid YAML"):
         parse_crds(content, project="widgets")
