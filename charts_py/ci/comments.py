@@ -6,14 +6,13 @@ import itertools
 import json
 import os
 import re
-import urllib.request
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from http.client import HTTPException
 from pathlib import Path
 from typing import Any, Final
 
 from charts_py.ci.job import Job, variable
+from charts_py.contract.program.http_request import open_url
 from charts_py.contract.program.user_error import UserError
 from charts_py.inputs.git import path_in_git_repository
 from charts_py.review.model import Report
@@ -41,16 +40,19 @@ class _Api:
 
     def call(self, method: str, route: str, body: str | None = None) -> Any:
         token = self.token.strip()
-        if not token.isprintable():  # The error of `http.client` would quote it.
+        if not token.isprintable():
             raise UserError(f"the token contains a line break. {self.advice}")
         data = None if body is None else json.dumps({"body": body}).encode()
-        request = urllib.request.Request(f"{self.url}/{route}", data, method=method)
-        request.add_header("Content-Type", "application/json")
-        request.add_unredirected_header("Authorization", f"Bearer {token}")
         try:
-            with urllib.request.urlopen(request, timeout=60) as response:
+            with open_url(
+                f"{self.url}/{route}",
+                timeout=60,
+                method=method,
+                json_body=data,
+                authorization=f"Bearer {token}",
+            ) as response:
                 return json.load(response)
-        except (OSError, ValueError, HTTPException) as error:
+        except (OSError, ValueError) as error:
             raise UserError(f"{method} {route} failed: {error}. {self.advice}") from error
 
     def items(self, route: str) -> Iterator[Any]:

@@ -106,14 +106,10 @@ def archive_revision(url: str, ref: str, directory: Path) -> Path:
 
 
 def download_file(url: str, directory: Path) -> Path:
-    import http.client  # This and urllib.request take 20 ms to import, and few runs need them.
-
     try:
         content = call_cancellably(partial(_read_url, url))
-    except (http.client.InvalidURL, ValueError) as error:
+    except ValueError as error:
         raise OSError("the URL is not valid") from error  # The error can quote a part of a password.
-    except http.client.HTTPException as error:
-        raise OSError(error) from error
 
     file = directory / "file"
     file.write_bytes(content)
@@ -121,19 +117,18 @@ def download_file(url: str, directory: Path) -> Path:
 
 
 def _read_url(url: str) -> bytearray:
-    import urllib.request
+    from charts_py.contract.program.http_request import open_url  # It is slow to import, and rarely needed.
 
     # Helm accepts a login in the URL, which urllib would take for a part of the host.
     parts = urlsplit(url)
     login, _, host = parts.netloc.rpartition("@")
-    request = urllib.request.Request(parts._replace(netloc=host).geturl())
-    if login:
-        credentials = unquote(f"{parts.username}:{parts.password or ''}").encode()
-        request.add_unredirected_header("Authorization", f"Basic {base64.b64encode(credentials).decode()}")
+    credentials = unquote(f"{parts.username}:{parts.password or ''}").encode()
+    authorization = f"Basic {base64.b64encode(credentials).decode()}" if login else None
+    address = parts._replace(netloc=host).geturl()
 
     deadline = time.monotonic() + TIMEOUT_SECONDS
     content = bytearray()
-    with urllib.request.urlopen(request, timeout=_STALL_SECONDS) as response:
+    with open_url(address, timeout=_STALL_SECONDS, authorization=authorization) as response:
         while chunk := response.read1(2**16):
             content += chunk
             check_size(len(content), url)

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import gzip
-import http.client
 import json
 import secrets
 import shlex
 import tarfile
-import urllib.request
 import zlib
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
@@ -18,6 +16,7 @@ from urllib.parse import urlsplit
 from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.program.http_request import open_url
 from charts_py.kubectl import REQUEST_TIMEOUT_SECONDS
 from charts_py.resources.backup.locations import velero_object
 from charts_py.restore.cluster import Cluster
@@ -63,9 +62,9 @@ def read_json(url: str) -> Any:
 @contextmanager
 def _download(url: str) -> Iterator[IO[bytes]]:
     try:
-        with urllib.request.urlopen(url, timeout=REQUEST_TIMEOUT_SECONDS) as response:
+        with open_url(url, timeout=REQUEST_TIMEOUT_SECONDS) as response:
             yield response
-    except (OSError, EOFError, ValueError, http.client.HTTPException, tarfile.TarError, zlib.error) as error:
+    except (OSError, EOFError, ValueError, tarfile.TarError, zlib.error) as error:
         # The query string is a credential.
         address = urlsplit(url)._replace(query="").geturl()
         raise RestoreError(

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-import http.client
 import urllib.error
-import urllib.request
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Annotated, Any
@@ -14,6 +12,7 @@ import msgspec
 from msgspec import Meta
 
 from charts_py.contract.accessors import text
+from charts_py.contract.program.http_request import open_url
 from charts_py.contract.program.user_error import UserError
 from charts_py.inputs.yaml_loader import MAX_FILE_BYTES, load_documents, load_value
 
@@ -107,16 +106,15 @@ def join_documents(files: Sequence[bytes]) -> bytes:
 
 
 def _download(url: str) -> bytes:
-    request = urllib.request.Request(url, headers={"User-Agent": "novacron"})
     try:
-        with urllib.request.urlopen(request, timeout=DOWNLOAD_TIMEOUT_SECONDS) as response:
+        with open_url(url, timeout=DOWNLOAD_TIMEOUT_SECONDS) as response:
             content: bytes = response.read(MAX_DOWNLOAD_BYTES + 1)
     except urllib.error.HTTPError as error:
         raise UserError(
             f"{url}: the server responded with {error.code} {error.reason}; check url and files in "
             f"{LOCK_FILE}"
         ) from error
-    except (OSError, http.client.HTTPException) as error:
+    except OSError as error:
         raise UserError(f"{url}: download failed: {error}; try again, or pass --mirror DIR") from error
     if len(content) > MAX_DOWNLOAD_BYTES:
         raise UserError(

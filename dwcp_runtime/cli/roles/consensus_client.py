@@ -7,23 +7,21 @@ these commands present if they have one.
 from __future__ import annotations
 
 import argparse
-import http.client
 import json
 import ssl
 import urllib.error
-import urllib.request
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final
 
 from charts_py.contract import path_checks
 from charts_py.contract.access import http_paths, ports
+from charts_py.contract.program.http_request import InvalidUrlError, open_url
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.cli.roles import role_process
 from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli.roles.runtime_exit_codes import RefusedError, UnreachableError
 from dwcp_runtime.cli.shared import console
-from dwcp_runtime.cli.shared.program import user_errors
 from dwcp_runtime.process import tls_context
 
 AGENT_URL: Final = f"http://127.0.0.1:{ports.CONSENSUS_HTTP.number}"
@@ -149,23 +147,21 @@ def _client_context(tls: Path) -> ssl.SSLContext:
 def _send_request(
     agent: str, context: ssl.SSLContext | None, method: str, path: str, timeout: float
 ) -> dict[str, Any]:
-    # Requests to a member never go through an HTTP proxy.
-    opener = urllib.request.build_opener(
-        urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
-    )
+    url = agent.rstrip("/") + path
     try:
-        # A malformed URL raises ValueError.
-        with user_errors(ValueError):
-            request = urllib.request.Request(agent.rstrip("/") + path, method=method)
-            with opener.open(request, timeout=timeout) as response:
-                return _parse_json_object(response.read(), agent)
+        with open_url(url, timeout=timeout, method=method, tls=context, use_proxy=False) as response:
+            return _parse_json_object(response.read(), agent)
+    except InvalidUrlError as error:
+        raise UserError(
+            f"invalid value {agent!r} for --agent: expected a URL such as http://localhost:9090"
+        ) from error
     except urllib.error.HTTPError as error:
         fields = _parse_json_object(error.read(), agent)
         message = fields.get("error") or f"the agent responded with status {error.code}"
         allowed = fields.get("allowed")
         error_class = _CertificateRequiredError if error.code == HTTPStatus.FORBIDDEN else RefusedError
         raise error_class(f"{message}; allowed: {allowed}" if allowed else str(message)) from error
-    except (OSError, http.client.HTTPException) as error:
+    except OSError as error:
         cause = getattr(error, "reason", None) or error
         reason = str(getattr(cause, "strerror", None) or cause or type(cause).__name__).lower()
         raise UnreachableError(
