@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator, Sequence
 from secrets import token_hex
 from typing import Final
@@ -10,6 +9,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.program.poller import Poller
 from charts_py.contract.region import Region
 from charts_py.contract.scheduling import Object
 from charts_py.doctor import results
@@ -127,7 +127,7 @@ def _probe_copy(region: Region, title: str, location: Manifest, kubectl: Kubectl
 
 
 def _wait_for_status(kubectl: Kubectl, path: str) -> Object:
-    deadline = time.monotonic() + VELERO_TIMEOUT_SECONDS
-    while "phase" not in (status := mapping(kubectl.get(path), "status")) and time.monotonic() < deadline:
-        time.sleep(0.5)
+    for _ in Poller(VELERO_TIMEOUT_SECONDS, interval=0.5):
+        if "phase" in (status := mapping(kubectl.get(path), "status")):
+            break
     return status

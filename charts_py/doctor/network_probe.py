@@ -7,7 +7,6 @@ namespace is deleted afterwards, whatever the outcome. The manifests come from
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
@@ -15,6 +14,7 @@ from charts_py import contexts
 from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.program.poller import Poller
 from charts_py.contract.region import Region
 from charts_py.doctor import results
 from charts_py.kubectl import Kubectl, RequestFailedError
@@ -154,14 +154,14 @@ def _test_enforcement(kubectl: Kubectl) -> ProbeResult:
 def _create_pod(kubectl: Kubectl, pod: Manifest, owner: Mapping[str, str]) -> None:
     """Create a pod, retrying until the new namespace has its default ServiceAccount."""
     pod["metadata"]["ownerReferences"] = [owner]
-    deadline = time.monotonic() + POLICY_TIMEOUT_SECONDS
-    while True:
+    for _ in Poller(POLICY_TIMEOUT_SECONDS, interval=0.5):
         try:
             return kubectl.create(_PODS, pod)
         except RequestFailedError as error:
-            if "serviceaccount" not in str(error) or time.monotonic() > deadline:
+            if "serviceaccount" not in str(error):
                 raise
-        time.sleep(0.5)
+            last_error = error
+    raise last_error
 
 
 def _wait_until_ready(kubectl: Kubectl, name: str) -> Mapping[str, Any]:
@@ -183,7 +183,7 @@ def _wait_for_pod(
     kubectl: Kubectl, name: str, condition: Callable[[Mapping[str, Any]], bool], timeout: float
 ) -> Mapping[str, Any]:
     """Return the pod as soon as it meets the condition, or else as it is after `timeout` seconds."""
-    deadline = time.monotonic() + timeout
-    while not condition(pod := _get_pod(kubectl, name)) and time.monotonic() < deadline:
-        time.sleep(0.5)
+    for _ in Poller(timeout, interval=0.5):
+        if condition(pod := _get_pod(kubectl, name)):
+            break
     return pod

@@ -11,7 +11,6 @@ deleted, and its next sync asks again.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -19,6 +18,7 @@ from typing import Any, Final
 from charts_py.contract import labels
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.program.poller import Poller
 from charts_py.hub.client import HubClient
 from charts_py.kubectl import Kubectl, RequestFailedError
 from charts_py.synth.streams import print_diagnostic
@@ -134,13 +134,13 @@ class SourceSwitch:
         Unless `is_pushed`, the tracked branch may give the parents other sources than the checkout does, so
         nothing waits for the generated ones.
         """
-        deadline = time.monotonic() + seconds
+        poller = Poller(seconds, _POLL_SECONDS)
         errors: dict[str, str] = {}
         has_announced = False
-        while True:
+        for _ in poller:
             outdated = list(find_outdated_parents(generated, self.hub.applications()))
             awaited = [parent for parent in outdated if is_pushed or parent.has_new_source]
-            if not awaited or time.monotonic() >= deadline:
+            if not awaited or poller.is_expired:
                 break
             if not has_announced:
                 print_diagnostic("waiting for the rollouts to switch to the new branch or repository")
@@ -149,7 +149,6 @@ class SourceSwitch:
             for parent in awaited:
                 if parent.may_terminate:
                     errors[parent.name] = self._terminate(parent)
-            time.sleep(_POLL_SECONDS)
 
         stuck = []
         for parent in outdated:

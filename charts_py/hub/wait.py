@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from typing import Final
 
+from charts_py.contract.program.poller import Poller
 from charts_py.contract.program.user_error import UserError
 from charts_py.hub.progress import Rollout
 from charts_py.hub.report import waiting_lines
@@ -19,22 +19,21 @@ def wait_for_rollouts(read: Callable[[], list[Rollout]], timeout_seconds: int) -
 
     A failed read is retried until the timeout, unless it is the first one.
     """
-    deadline = time.monotonic() + timeout_seconds
-    rollouts = read()
-    lines = waiting_lines(rollouts)
+    poller = Poller(timeout_seconds, POLL_SECONDS)
+    rollouts: list[Rollout] = []
     printed: list[str] = []
-    while lines and (remaining := deadline - time.monotonic()) > 0:
-        for line in lines:
-            if line not in printed:
-                print_diagnostic(line)
-        printed = lines
-
-        time.sleep(min(POLL_SECONDS, remaining))
+    for attempt, _ in enumerate(poller):
         try:
             rollouts = read()
             lines = waiting_lines(rollouts)
         except UserError as error:
-            if time.monotonic() >= deadline:
+            if attempt == 0 or poller.is_expired:
                 raise
             lines = [f"warning: {error}"]
+        if not lines or poller.is_expired:
+            break
+        for line in lines:
+            if line not in printed:
+                print_diagnostic(line)
+        printed = lines
     return rollouts

@@ -6,10 +6,10 @@ import contextlib
 import errno
 import fcntl
 import os
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from charts_py.contract.program.poller import Poller
 from charts_py.contract.program.user_error import UserError
 
 _POLL_INTERVAL_SECONDS = 0.1
@@ -35,19 +35,17 @@ def run_lock(path: Path, *, report: Callable[[str], None], timeout_seconds: floa
             "again"
         ) from error
     try:
-        deadline = time.monotonic() + timeout_seconds
-        reported = False
-        while not _try_lock(descriptor, path):
+        for attempt, _ in enumerate(Poller(timeout_seconds, _POLL_INTERVAL_SECONDS)):
+            if _try_lock(descriptor, path):
+                break
             holder = _describe_holder(descriptor)
-            if time.monotonic() >= deadline:
-                raise UserError(
-                    f"{path}: still held by {holder} after {timeout_seconds:.0f} s; stop that run, or try "
-                    "again later"
-                )
-            if not reported:
+            if attempt == 0:
                 report(f"waiting for {holder}, up to {timeout_seconds:.0f} s")
-                reported = True
-            time.sleep(_POLL_INTERVAL_SECONDS)
+        else:
+            raise UserError(
+                f"{path}: still held by {holder} after {timeout_seconds:.0f} s; stop that run, or try again "
+                "later"
+            )
         os.ftruncate(descriptor, 0)
         os.pwrite(descriptor, f"{os.getpid()}\n".encode(), 0)
         yield

@@ -3,11 +3,12 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
+from charts_py.contract.program.poller import Poller
 from charts_py.contract.program.user_error import UserError
 from charts_py.output import run_lock as module
 from charts_py.output.run_lock import run_lock
@@ -57,7 +58,7 @@ def test_waiting_for_the_lock_is_reported_once_and_times_out(
     lock: Path, holder: subprocess.Popen[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     times, messages = iter(range(100)), list[str]()
-    monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: next(times), sleep=lambda _: None))
+    monkeypatch.setattr(module, "Poller", partial(Poller, now=lambda: next(times), sleep=lambda _: None))
 
     with (
         pytest.raises(UserError, match=rf"still held by another novacron run \(pid {holder.pid}\) after 5 s"),

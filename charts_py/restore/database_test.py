@@ -24,7 +24,10 @@ def test_primary_bucket_without_backups_counts_as_lost(location, restores):
     progress = Progress(id="1", source=region.path, loss="cluster", keep_volumes=False, started_at=0)
     synced = {"spec": {"postgresql": {"rebuilds": 1}}}
     cluster = SimpleNamespace(
-        find=lambda kind, *_: None if kind.startswith("clusters") else synced, now=float
+        find=lambda kind, *_: None if kind.startswith("clusters") else synced,
+        now=float,
+        sleep=None,
+        timeout=60,
     )
 
     database.select(cluster, region, progress, [SimpleNamespace(location=location)])

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
+from charts_py.contract.program.poller import Poller
 from charts_py.restore.cluster import Cluster
 from charts_py.restore.decisions.errors import ConflictError, KubectlError, RestoreError
 from charts_py.synth.streams import print_diagnostic
@@ -33,10 +34,11 @@ def poll(cluster: Cluster, attempt: Attempt) -> None:
     """Call `attempt` until it returns None. Each new result, such as a byte count, restarts the timeout."""
     seen: set[str] = set()
     printed_at: dict[str, float] = {}
-    started_at = progressed_at = cluster.now()
-    explained_at = started_at
-    interval = 0.3
-    while True:
+    started_at = explained_at = cluster.now()
+    poller = Poller(
+        cluster.timeout, 0.3, max_interval=_MAX_POLL_SECONDS, now=cluster.now, sleep=cluster.sleep
+    )
+    for _ in poller:
         result = _call(attempt)
         if result is None:
             return
@@ -45,7 +47,7 @@ def poll(cluster: Cluster, attempt: Attempt) -> None:
         now = cluster.now()
         if obstacle.summary not in seen:
             seen.add(obstacle.summary)
-            progressed_at = now
+            poller.restart_timeout()
         if now - started_at >= _QUIET_SECONDS:
             _print_news(obstacle, printed_at, now)
         # One download can be stuck while another makes progress.
@@ -54,15 +56,13 @@ def poll(cluster: Cluster, attempt: Attempt) -> None:
         elif obstacle.summary and now - explained_at >= _STALLED_SECONDS:
             _print_news(WaitReason(obstacle.details), printed_at, now)
             explained_at = now
-        if now - progressed_at > cluster.timeout:
-            reason = ": ".join(filter(None, (obstacle.summary, obstacle.details)))
-            note = f". {obstacle.note}" if obstacle.note else ""
-            raise RestoreError(
-                f"no progress in context {cluster.context} for {cluster.timeout:.0f} s: {reason}. Fix the "
-                f"cause, and run the command again to continue{note}"
-            )
-        cluster.sleep(interval)
-        interval = min(interval * 1.25, _MAX_POLL_SECONDS)
+
+    reason = ": ".join(filter(None, (obstacle.summary, obstacle.details)))
+    note = f". {obstacle.note}" if obstacle.note else ""
+    raise RestoreError(
+        f"no progress in context {cluster.context} for {cluster.timeout:.0f} s: {reason}. Fix the cause, and "
+        f"run the command again to continue{note}"
+    )
 
 
 def _print_news(obstacle: WaitReason, printed_at: dict[str, float], now: float) -> None:
