@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any, Literal
 
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.program.wording import align_columns
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP_VALUES
 from charts_py.contract.schema.setting import setting_info, setting_key, to_plain_data
@@ -115,8 +116,7 @@ def render_rows(rows: Sequence[Row]) -> str:
     cells = [
         (row.path, "-" if row.value is None else _format_value(row.value), str(row.origin)) for row in rows
     ]
-    widths = [max((len(cell[i]) for cell in cells), default=0) for i in (0, 1)]
-    return "\n".join(f"{path:<{widths[0]}}  {value:<{widths[1]}}  {origin}" for path, value, origin in cells)
+    return "\n".join(align_columns(cells))
 
 
 def _format_value(value: Any) -> str:

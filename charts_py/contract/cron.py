@@ -9,6 +9,8 @@ from functools import cache
 from itertools import pairwise
 from typing import Final
 
+from charts_py.contract.durations import GO_UNITS, duration_seconds
+
 _DESCRIPTORS: Final = {
     "@hourly": "0 * * * *",
     "@daily": "0 0 * * *",
@@ -20,8 +22,6 @@ _DESCRIPTORS: Final = {
 }
 _MONTH_NAMES: Final = "jan feb mar apr may jun jul aug sep oct nov dec"
 _WEEKDAY_NAMES: Final = "sun mon tue wed thu fri sat"
-_UNIT_SECONDS: Final = {"h": 3600, "m": 60, "s": 1}
-_DURATION_PART: Final = r"([0-9]{1,9}(?:\.[0-9]+)?)([hms])"
 _CALENDAR_CYCLE_DAYS: Final = 28 * 365 + 7
 """Dates fall on the same weekdays again after 28 years."""
 
@@ -96,7 +96,7 @@ def longest_gap(schedule: str) -> timedelta:
     """
     expression = re.sub(r"^(CRON_)?TZ=\S+\s+", "", schedule)
     if expression.startswith("@every "):
-        return parse_duration(expression.removeprefix("@every "))
+        return timedelta(seconds=duration_seconds(expression.removeprefix("@every "), GO_UNITS))
 
     cron = parse_cron(expression)
     starts = sorted(cron.minutes_of_day)
@@ -119,11 +119,3 @@ def _longest_gap_in_days(cron: Cron) -> int:
     if not days:
         raise ValueError("no date matches")
     return max(later - earlier for earlier, later in pairwise([*days, days[0] + cycle]))
-
-
-def parse_duration(duration: str) -> timedelta:
-    """Parse a Go duration in hours, minutes and seconds. Raise ValueError for anything else."""
-    if not re.fullmatch(f"({_DURATION_PART}){{1,3}}", duration):
-        raise ValueError(f"{duration!r} is not a duration such as 1h30m")
-    parts = re.findall(_DURATION_PART, duration)
-    return timedelta(seconds=sum(float(number) * _UNIT_SECONDS[unit] for number, unit in parts))

@@ -11,8 +11,8 @@ from typing import Final
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import mapping, mappings, text
+from charts_py.contract.durations import duration_seconds
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.schema.patterns import duration_seconds
 
 MIN_WAVE_DELAY_SECONDS: Final = 2
 """The lowest safe `ARGOCD_SYNC_WAVE_DELAY`. Caches need this time to see what the previous wave applied."""
@@ -64,7 +64,7 @@ def soak_end(application: Manifest) -> datetime | None:
     if not soak or not changed_at:
         return None
 
-    seconds = duration_seconds(soak)
+    seconds = int(duration_seconds(soak))
     final_part = timedelta(seconds=min(seconds // FINAL_PART_DIVISOR, MAX_FINAL_PART_SECONDS))
     healthy_since = datetime.fromisoformat(max(changed_at, text(status, "health", "lastTransitionTime")))
     restarted_end = healthy_since + timedelta(seconds=seconds)

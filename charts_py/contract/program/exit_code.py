@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final, Self
 
+from charts_py.contract.program.wording import align_columns
+
 
 class ExitCode(int):
     """A process exit code, together with the description that `--help` shows for it."""
@@ -34,6 +36,4 @@ INTERNAL_ERROR: Final = ExitCode(70, "internal error (a bug in NovaCron)")
 
 def exit_code_lines(codes: Iterable[ExitCode]) -> list[str]:
     """Format one line per exit code, with the descriptions aligned in a column."""
-    listed = tuple(codes)
-    width = max((len(str(int(code))) for code in listed), default=0)
-    return [f"{int(code):<{width}}  {code.meaning}" for code in listed]
+    return align_columns([(str(int(code)), code.meaning) for code in codes])

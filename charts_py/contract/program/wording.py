@@ -1,4 +1,4 @@
-"""Format counts, lists, durations and tables in messages."""
+"""Format counts, lists, durations, sizes and tables in messages."""
 
 from __future__ import annotations
 
@@ -21,6 +21,15 @@ def short_duration(seconds: int) -> str:
     hours, minutes = divmod(seconds // 60, 60)
     days, hours = divmod(hours, 24)
     return f"{days}d{hours}h" if days else f"{hours}h{minutes}m".removeprefix("0h")
+
+
+def format_size(count: float) -> str:
+    """Format a byte count with a binary unit and three digits. Only TiB, the largest unit, can have more."""
+    for unit in ("B", "KiB", "MiB", "GiB"):
+        if count < 1000:
+            return f"{count:.0f} {unit}" if unit == "B" or count >= 100 else f"{count:.3g} {unit}"
+        count /= 1024
+    return f"{count:.0f} TiB" if count >= 100 else f"{count:.3g} TiB"
 
 
 def align_columns(rows: Sequence[Sequence[str]]) -> list[str]:

@@ -102,10 +102,3 @@ KEY_PREFIX: Final = r"^([^%\s]|%[0-9A-Fa-f]{2})*$"
 
 VM_NAME_GLOB: Final = r"^[^/\x00-\x1f\x7f]{1,200}$"
 """A VM name, or a shell pattern that matches several VMs."""
-
-_SECONDS_PER_UNIT: Final = {"s": 1, "m": 60, "h": 3600, "d": 86400}
-
-
-def duration_seconds(duration: str) -> int:
-    """Convert a `DURATION` or a `PERIOD` to seconds."""
-    return int(duration[:-1]) * _SECONDS_PER_UNIT[duration[-1]]

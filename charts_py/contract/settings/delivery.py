@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, ClassVar, Final, Literal
 
 from charts_py.contract import names
+from charts_py.contract.durations import duration_seconds
 from charts_py.contract.schema.patterns import (
     CLUSTER_ADDRESS,
     DNS_LABEL,
@@ -17,7 +18,6 @@ from charts_py.contract.schema.patterns import (
     GIT_URL,
     KUBE_CONTEXT,
     KUBERNETES,
-    duration_seconds,
 )
 from charts_py.contract.schema.setting import CelRule, optional, setting
 from charts_py.contract.settings import conditions
@@ -182,7 +182,7 @@ class ArgoCd:
 
     @property
     def soak_seconds(self) -> int:
-        return duration_seconds(self.soak) if self.soak else 0
+        return int(duration_seconds(self.soak)) if self.soak else 0
 
     def path(self, relative_path: str) -> str:
         """Convert a path relative to the fleet's directory to one relative to the Git repository's root."""

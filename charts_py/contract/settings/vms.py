@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, PERIOD, REGION_NAME, duration_seconds
+from charts_py.contract.durations import duration_seconds
+from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, PERIOD, REGION_NAME
 from charts_py.contract.schema.setting import optional, setting, settings_class
 
 
@@ -45,7 +46,7 @@ class ProtectedVms:
 
     @property
     def seconds(self) -> int:
-        return duration_seconds(self.every)
+        return int(duration_seconds(self.every))
 
 
 def matching_entry(

@@ -12,6 +12,7 @@ from urllib.parse import quote, urlencode
 
 from charts_py.contract.access import http_paths
 from charts_py.contract.program.terminal import escape_line
+from charts_py.contract.program.wording import align_columns, format_size
 from dwcp_runtime.api.models.images import Images, Replications
 from dwcp_runtime.api.models.region_status import Agents, Consensus, Link, RegionStatusResponse, Transfers
 from dwcp_runtime.api.models.vms import Capacity, Point, Retention, Vm, Vms, VmWithPoints
@@ -21,7 +22,6 @@ from dwcp_runtime.vms.recovery_points.store_layout import NOT_DAMAGE
 
 _UNKNOWN: Final = "-"
 _DURATION_UNITS: Final = ((1, "s"), (60, "min"), (3600, "h"), (86400, "days"))
-_SIZE_UNITS: Final = ("B", "KiB", "MiB", "GiB", "TiB")
 _TIME_FORMAT: Final = "%Y-%m-%dT%H:%M:%SZ"
 
 
@@ -95,7 +95,7 @@ def _transfers(transfers: Transfers) -> Iterator[str]:
             transfer.name,
             _direction(transfer.direction, transfer.peer),
             format_progress(transfer.durable, transfer.size),
-            f"{_size(transfer.rate)}/s",
+            f"{format_size(transfer.rate)}/s",
             transfer.error or transfer.limit,
         )
         for transfer in transfers.each
@@ -108,7 +108,7 @@ def format_images(page: Images, filters: Mapping[str, str]) -> str:
     rows = [
         (
             image.name,
-            _size(image.size),
+            format_size(image.size),
             f"{image.modified:{_TIME_FORMAT}}",
             None if image.source is None else image.source.region,
         )
@@ -130,7 +130,7 @@ def format_replications(listing: Replications) -> str:
             _direction(job.direction, job.region),
             job.state,
             format_progress(job.durable, job.size),
-            f"{_size(job.rate)}/s",
+            f"{format_size(job.rate)}/s",
             job.error or job.limit,
         )
         for job in listing.replications
@@ -212,12 +212,12 @@ def _target_rpo(newest: Point) -> str | None:
 
 def _capacity(capacity: Capacity | None) -> Iterator[str]:
     if capacity is not None:
-        yield f"Replica store: {_size(capacity.used)} used, {_size(capacity.free)} free"
+        yield f"Replica store: {format_size(capacity.used)} used, {format_size(capacity.free)} free"
 
 
 def retention_summary(retention: Retention) -> str:
     cost = RetentionCost(retention.point_bytes, retention.keep, retention.history, retention.available_bytes)
-    return cost.describe(_size)
+    return cost.describe(format_size)
 
 
 def format_vm(vm: VmWithPoints) -> str:
@@ -243,7 +243,9 @@ def format_vm(vm: VmWithPoints) -> str:
             recovery_point.point,
             format_duration(recovery_point.age),
             _quiesced(recovery_point),
-            " ".join(f"{disk.name}:{_size(disk.size).replace(' ', '')}" for disk in recovery_point.disks),
+            " ".join(
+                f"{disk.name}:{format_size(disk.size).replace(' ', '')}" for disk in recovery_point.disks
+            ),
             recovery_point.host,
             _verified(recovery_point.verified),
             _point_notes(recovery_point),
@@ -299,11 +301,8 @@ def remarks(vm: Vm) -> Iterator[str]:
 def _table(headings: Sequence[str], rows: Iterable[Sequence[str | None]]) -> Iterator[str]:
     """Yield the lines of a table with aligned columns, or nothing if there are no rows."""
     cells = [[escape_line(cell or _UNKNOWN) for cell in row] for row in rows]
-    if not cells:
-        return
-    widths = [max(len(row[column]) for row in (headings, *cells)) for column in range(len(headings))]
-    for row in (headings, *cells):
-        yield "  " + "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
+    if cells:
+        yield from (f"  {line}" for line in align_columns([headings, *cells]))
 
 
 def _number(value: int | None) -> str | None:
@@ -312,20 +311,11 @@ def _number(value: int | None) -> str | None:
 
 def format_progress(durable: int, total: int) -> str:
     """Format the percentage of a file that has arrived, rounded down."""
-    return f"{100 * durable // total}% of {_size(total)}" if total else _UNKNOWN
+    return f"{100 * durable // total}% of {format_size(total)}" if total else _UNKNOWN
 
 
 def _direction(direction: str, peer: str) -> str:
     return f"{'to' if direction == 'out' else 'from'} {peer}"
-
-
-def _size(count: float) -> str:
-    """Format a byte count in the unit that needs the fewest digits."""
-    for unit in _SIZE_UNITS:
-        if count < 1000 or unit == _SIZE_UNITS[-1]:
-            break
-        count /= 1024
-    return f"{count:.0f} {unit}" if unit == "B" or count >= 100 else f"{count:.3g} {unit}"
 
 
 def format_duration(seconds: float) -> str:

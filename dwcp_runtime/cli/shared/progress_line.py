@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from charts_py.contract.program import terminal
-from dwcp_runtime.cli.shared.quantities import format_duration, format_size
+from charts_py.contract.program.wording import format_size
+from dwcp_runtime.cli.shared.quantities import format_duration
 from dwcp_runtime.transport.progress import Progress, State
 
 _MIN_BAR_COLUMNS: Final = 8

@@ -1,14 +1,11 @@
-"""Parse durations, and format sizes and durations for display."""
+"""Check the duration that an option gives, and format durations for display."""
 
 from __future__ import annotations
 
 import math
-import re
-from typing import Final
 
-_UNITS: Final = {"d": 24 * 3600, "h": 3600, "m": 60, "s": 1}
-_PART: Final = re.compile(r"([0-9]+(?:\.[0-9]+)?)([dhms])")
-_DURATION: Final = re.compile(rf"(?:{_PART.pattern})+")
+from charts_py.contract.durations import SECONDS_PER_UNIT, duration_seconds
+from charts_py.contract.program.wording import format_size as format_size
 
 
 def parse_duration(text: str, *, maximum: float, minimum: float = 0, option: str | None = None) -> float:
@@ -18,13 +15,10 @@ def parse_duration(text: str, *, maximum: float, minimum: float = 0, option: str
         ValueError: The text is not a duration from `minimum` to `maximum` seconds. The message names
             `option`.
     """
-    if _DURATION.fullmatch(text):
-        value = sum(float(number) * _UNITS[unit] for number, unit in _PART.findall(text))
-    else:
-        try:
-            value = float(text)
-        except ValueError:
-            value = math.nan
+    try:
+        value = duration_seconds(text) if text.endswith(tuple(SECONDS_PER_UNIT)) else float(text)
+    except ValueError:
+        value = math.nan
     if not minimum <= value <= maximum:
         raise ValueError(
             f"invalid value {text!r}{f' for {option}' if option else ''}: expected a duration from "
@@ -34,17 +28,8 @@ def parse_duration(text: str, *, maximum: float, minimum: float = 0, option: str
 
 
 def _with_unit(value: float) -> str:
-    unit = next((unit for unit, length in _UNITS.items() if value and value % length == 0), "s")
-    return f"{value / _UNITS[unit]:g}{unit}"
-
-
-def format_size(count: float) -> str:
-    """Format a byte count with a binary unit and three digits. Only TiB, the largest unit, can have more."""
-    for unit in ("B", "KiB", "MiB", "GiB"):
-        if count < 1000:
-            return f"{count:.0f} {unit}" if unit == "B" or count >= 100 else f"{count:.3g} {unit}"
-        count /= 1024
-    return f"{count:.0f} TiB" if count >= 100 else f"{count:.3g} TiB"
+    unit = next((unit for unit, length in SECONDS_PER_UNIT.items() if value and value % length == 0), "s")
+    return f"{value / SECONDS_PER_UNIT[unit]:g}{unit}"
 
 
 def format_duration(seconds: float) -> str:

@@ -1,6 +1,7 @@
 import pytest
 
-from dwcp_runtime.cli.shared.quantities import format_duration, format_size, parse_duration
+from charts_py.contract.program.wording import format_size
+from dwcp_runtime.cli.shared.quantities import format_duration, parse_duration
 
 
 @pytest.mark.parametrize(

@@ -20,6 +20,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from charts_py.contract.program.terminal import escape_line
+from charts_py.contract.program.wording import align_columns
 from dwcp_runtime.cli.shared import console, exit_codes, watched_transfer
 from dwcp_runtime.cli.shared.quantities import format_duration
 from dwcp_runtime.vms.errors import PermanentError, RetryableError, TokenRejectedError, VmError
@@ -361,7 +362,7 @@ def outcomes_table(outcomes: Iterable[FailoverResult]) -> list[str]:
         )
         for each in outcomes
     ]
-    return _table(header, rows)
+    return align_columns([header, *rows])
 
 
 def _in_boot_order(selections: Iterable[Selection]) -> list[list[Selection]]:
@@ -382,20 +383,11 @@ def plan_table(selections: Iterable[Selection], settings: FailoverOptions) -> li
         for group in _in_boot_order(selections)
         for each in group
     ]
-    return _table(("GROUP", "NAME", "RECOVERY POINT", "AGE", "NOTE"), rows)
+    return align_columns([("GROUP", "NAME", "RECOVERY POINT", "AGE", "NOTE"), *rows])
 
 
 def _format_optional_duration(value: float | None) -> str:
     return "-" if value is None else format_duration(value)
-
-
-def _table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
-    cells = [header, *rows]
-    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
-    return [
-        "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
-        for row in cells
-    ]
 
 
 def _attempt_notes(attempt: FailoverResult) -> str:

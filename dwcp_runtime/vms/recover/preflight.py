@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract import path_checks
+from charts_py.contract.program.wording import format_size
 from dwcp_runtime.vms.errors import RetryableError
 from dwcp_runtime.vms.hardware import DefinitionError
 from dwcp_runtime.vms.recover import script_runner
@@ -89,7 +90,7 @@ def combine_requirements(
     ):
         if needed > free:
             message = (
-                f"{resource}: the VMs need {_format_size(needed)} in total, but only {_format_size(free)} "
+                f"{resource}: the VMs need {format_size(needed)} in total, but only {format_size(free)} "
                 "is free"
             )
             missing[message] = [name for name, each in requirements.items() if each.memory or each.disk_space]
@@ -153,7 +154,3 @@ def _free_memory() -> int:
     if match is None:
         raise RetryableError("cannot determine the available memory from /proc/meminfo")
     return int(match[1]) << 10
-
-
-def _format_size(count: int) -> str:
-    return f"{count / (1 << 30):.1f} GiB"

@@ -9,7 +9,8 @@ from typing import Final, NamedTuple
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import text, value_at
-from charts_py.contract.cron import longest_gap, parse_duration
+from charts_py.contract.cron import longest_gap
+from charts_py.contract.durations import GO_UNITS, duration_seconds
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import short_duration
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
@@ -67,7 +68,9 @@ def backup_retention_too_short(view: ClusterView) -> Iterator[Problem]:
     for identity, manifest in _schedules(view):
         try:
             gap = longest_gap(text(manifest, "spec", "schedule"))
-            retention = parse_duration(text(manifest, "spec", "template", "ttl"))
+            retention = timedelta(
+                seconds=duration_seconds(text(manifest, "spec", "template", "ttl"), GO_UNITS)
+            )
         except ValueError:
             continue
         # Velero replaces a retention of zero with its own default.
