@@ -60,8 +60,7 @@ def firmware_state_survives_failover(site: Site) -> None:
     _start_encrypted(site, old)
     terminal = _terminal(old, site.name)
     UefiShell(terminal, terminal).run(f"{SETVAR_COMMAND} -bs -nv =0x01020304")
-    result = site.protect(old)
-    assert "encrypted on this host, but NOT in the recovery points" in result["stderr"], result["stderr"]
+    site.protect(old, "--allow-plaintext")
     assert "NOT encrypted here" in region.request("/v1/vms", accept="text/plain")
     key = endorsement_key(_tpm_state_file(old, site.name))
     old.destroy()
@@ -103,7 +102,9 @@ def _start_encrypted(site: Site, host: Libvirt) -> None:
     secret.write_text(f"<secret ephemeral='no' private='yes'><uuid>{SECRET_UUID}</uuid></secret>")
     host.virsh("secret-define", str(secret))
     host.virsh("secret-set-value", SECRET_UUID, "--plain", "--file", str(_passphrase(host.directory)))
-    command = ["qemu-img", "create", "-q", "-f", "qcow2", "-o", "encrypt.format=luks,encrypt.key-secret=s"]
+    # qemu-img times the key derivation, and fails if a fast hash finishes within one clock tick.
+    options = "encrypt.format=luks,encrypt.key-secret=s,encrypt.hash-alg=ripemd160"
+    command = ["qemu-img", "create", "-q", "-f", "qcow2", "-o", options]
     command += ["--object", f"secret,id=s,file={_passphrase(host.directory)}", str(disk), "16M"]
     subprocess.run(command, check=True)
     definition.write_text(DOMAIN_XML.format(name=site.name, disk=disk, secret=SECRET_UUID, password=PASSWORD))

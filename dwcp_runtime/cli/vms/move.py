@@ -65,6 +65,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         },
     )
     parser.set_defaults(within="5m")
+    protect.add_allow_plaintext(parser)
     parser.add_argument("--state", type=Path, metavar="DIR", help="state directory that `dwcp protect` uses")
     tls_options.add(parser)
     parser.add_argument(
@@ -95,6 +96,7 @@ def _run(arguments: argparse.Namespace) -> int:
             target_dir=_target_directory(arguments),
             overrides={key: value for key in ("network", "cpu") if (value := getattr(arguments, key))},
             state_dir=arguments.state or protect.ROOT_STATE_DIR,
+            allow_plaintext=arguments.allow_plaintext,
             dry_run=arguments.dry_run,
             as_json=arguments.json,
         )
@@ -106,7 +108,9 @@ def _protect_command(arguments: argparse.Namespace) -> tuple[str, ...]:
     command = [sys.executable, "-m", "dwcp_runtime.cli.dwcp", "protect", arguments.vm, arguments.receiver]
     command += ["--once", "--json", "--tls", str(arguments.tls)]
     command += [
-        f"--{each}" for each in ("insecure", "force-insecure") if getattr(arguments, each.replace("-", "_"))
+        f"--{each}"
+        for each in ("insecure", "force-insecure", "allow-plaintext")
+        if getattr(arguments, each.replace("-", "_"))
     ]
     for option in ("peer", "state"):
         if value := getattr(arguments, option):

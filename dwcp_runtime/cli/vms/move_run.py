@@ -39,7 +39,10 @@ from dwcp_runtime.vms.move.source import SourceHost, exclusive_disks
 from dwcp_runtime.vms.move.ssh import Ssh
 from dwcp_runtime.vms.move.sync_runner import SyncFailedError, SyncRunner, find_vm_with_point
 from dwcp_runtime.vms.move.target import TargetHost
+from dwcp_runtime.vms.protect import host_encryption
+from dwcp_runtime.vms.protect.domain import parse_domain
 from dwcp_runtime.vms.protect.host_resources import exclusive_lock
+from dwcp_runtime.vms.protect.libvirt import mark_dm_crypt
 from dwcp_runtime.vms.recover.region_client import RegionClient
 
 PROGRESS_INTERVAL_SECONDS: Final = 60.0
@@ -79,6 +82,7 @@ class MoveOptions:
     target_dir: str
     overrides: Mapping[str, str]
     state_dir: Path
+    allow_plaintext: bool
     dry_run: bool
     as_json: bool
 
@@ -155,7 +159,7 @@ class _Migration:
         # After an interrupted migration the VM may be off. Skip the checks then: everything from here on must
         # be able to get it running again.
         if options.dry_run or journal.read() is None:
-            await self._preflight(region, uuid)
+            await self._preflight(region, uuid, definition)
         if options.dry_run:
             self._report_differences()
             self._report("all preflight checks passed")
@@ -184,8 +188,11 @@ class _Migration:
         self._report(f"the old disks remain on this host. When you no longer need them, run: {remove}")
         self._print_json(runs=options.target_host, point=point)
 
-    async def _preflight(self, region: RegionClient, uuid: str) -> None:
+    async def _preflight(self, region: RegionClient, uuid: str, definition: str) -> None:
         """Run the checks that are possible before the VM is affected in any way."""
+        host_encryption.require_permission(
+            mark_dm_crypt(parse_domain(definition)).encrypted_disks, is_allowed=self._options.allow_plaintext
+        )
         known = [each for each in await region.list_vms() if each.uuid == uuid and each.point]
         if (target := self._target) is not None:
             await (target.preflight(str(known[0].point)) if len(known) == 1 else target.check())

@@ -128,6 +128,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
             ),
         },
     )
+    add_allow_plaintext(parser)
     tls_options.add(parser)
     parser.add_argument(
         "--peer", metavar="NAME", help="name to expect in the receiver's certificate (default: HOST)"
@@ -142,6 +143,15 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
     )
     add_aliases(parser, transfer_options.ALIASES)
     parser.set_defaults(run=_run, speaker="dwcp: ")
+
+
+def add_allow_plaintext(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--allow-plaintext",
+        action="store_true",
+        help="also replicate disks that the host encrypts, for example with LUKS. Their recovery points are "
+        "not encrypted. Without this option, a VM that has such a disk is refused",
+    )
 
 
 def _run(arguments: argparse.Namespace) -> int:
@@ -195,6 +205,7 @@ def _run(arguments: argparse.Namespace) -> int:
             as_json=arguments.json,
             compare_all=arguments.compare_all,
             without_tpm=arguments.without_tpm,
+            allow_plaintext=arguments.allow_plaintext,
             excludes=excludes,
         )
         if arguments.unit:

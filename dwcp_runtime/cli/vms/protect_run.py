@@ -84,6 +84,7 @@ class ProtectOptions:
     """With `--once`: the seconds between two runs, if the user has specified them."""
     compare_all: bool = False
     without_tpm: bool = False
+    allow_plaintext: bool = False
     excludes: Sequence[str] = ()
     """Patterns to exclude: disks for a single VM, or VMs and `NAME:DISK` with `--all`."""
     tls: Path | None = None
@@ -222,14 +223,27 @@ def _create_disk_source(options: ProtectOptions, final: FinalPoint) -> Replicati
     vm, receiver = options.request.name, options.request.peer
     key = state_directory.bitmap_key(vm, receiver)
     if options.qmp is not None:
-        return QemuVm(path=options.qmp, key=key, scratch=options.state_dir, final=final)
+        return QemuVm(
+            path=options.qmp,
+            key=key,
+            scratch=options.state_dir,
+            allow_plaintext=options.allow_plaintext,
+            final=final,
+        )
     if proxmox.is_proxmox_host():
-        return ProxmoxVm(vm, key=key, scratch=options.state_dir, excluded_disks=options.excludes)
+        return ProxmoxVm(
+            vm,
+            key=key,
+            scratch=options.state_dir,
+            excluded_disks=options.excludes,
+            allow_plaintext=options.allow_plaintext,
+        )
     running = LibvirtVm(
         vm,
         key=key,
         excluded_disks=options.excludes,
         exclude_tpm=options.without_tpm,
+        allow_plaintext=options.allow_plaintext,
         known_keys=lambda: state_directory.bitmap_keys(options.state_dir, receiver),
     )
     return DomainWithFinalPoint(running, final)
@@ -368,12 +382,6 @@ def _persistent_notices(view: PointInTimeView) -> Iterator[str]:
         )
     for each in view.firmware_state.missing:
         yield f"recovery points do not include {each}"
-    if encrypted := [each.name for each in view.disks if each.encrypted]:
-        yield (
-            f"{', '.join(encrypted)}: encrypted on this host, but NOT in the recovery points, which "
-            "contain the data as the guest sees it. Store the recovery points on an encrypted volume, or "
-            "encrypt inside the guest"
-        )
     if TPM in view.firmware_state.contents:
         yield (
             "recovery points include the TPM state, so anyone who can read them can unlock TPM-bound "

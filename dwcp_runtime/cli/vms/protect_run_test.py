@@ -49,15 +49,13 @@ def test_unusual_conditions_are_reported_when_a_sync_starts(start_sync, fields, 
     assert message in start_sync(**{"vda": {}, **fields})
 
 
-def test_encryption_and_tpm_notices_are_reported_only_when_they_first_apply(start_sync):
-    vda = {"encrypted": True}
-    assert "web-1: vda: encrypted on this host, but NOT in the recovery points" in start_sync(vda=vda)
-    assert start_sync(vda=vda) == ""
-    stderr = start_sync(vda=vda, firmware_state=FirmwareState(missing=("the TPM state: why",)))
+def test_tpm_notices_are_reported_only_when_they_first_apply(start_sync):
+    stderr = start_sync(vda={}, firmware_state=FirmwareState(missing=("the TPM state: why",)))
     assert stderr == "dwcp: web-1: recovery points do not include the TPM state: why\n"
-    stderr = start_sync(vda=vda, firmware_state=FirmwareState(contents={"tpm": b"a key"}))
+    stderr = start_sync(vda={}, firmware_state=FirmwareState(contents={"tpm": b"a key"}))
     assert "--without-tpm" in stderr
     assert "a key" not in stderr
+    assert start_sync(vda={}, firmware_state=FirmwareState(contents={"tpm": b"a key"})) == ""
 
 
 def test_vms_with_the_same_name_behind_different_sockets_get_separate_digest_files(tmp_path):

@@ -31,7 +31,7 @@ class DomainDisk:
     path: str | None = None
     """The disk's file or block device on this host, if it has one."""
     encrypted: bool = False
-    """True if libvirt decrypts the disk for the guest."""
+    """True if the host decrypts the disk, or one of its backing images, for the guest."""
     backing: tuple[Layer, ...] = ()
     """Its backing images, from top to bottom."""
 
@@ -52,6 +52,10 @@ class Domain:
     unsupported_state: tuple[str, ...] = ()
     """The firmware state that cannot be replicated, each entry with its reason."""
     display_password: bool = False
+
+    @property
+    def encrypted_disks(self) -> list[str]:
+        return [each.name for each in self.disks if each.encrypted]
 
 
 def parse_domain(xml: str) -> Domain:

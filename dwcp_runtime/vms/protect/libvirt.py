@@ -26,7 +26,13 @@ from dwcp_runtime.vms.errors import (
     ShutOffError,
     VmUnavailableError,
 )
-from dwcp_runtime.vms.protect import checkpoints, firmware_reader, scratch_space, stale_bitmaps
+from dwcp_runtime.vms.protect import (
+    checkpoints,
+    firmware_reader,
+    host_encryption,
+    scratch_space,
+    stale_bitmaps,
+)
 from dwcp_runtime.vms.protect import domain as domains
 from dwcp_runtime.vms.protect.disk_identity import bitmap_name, fingerprint, inspect_process
 from dwcp_runtime.vms.protect.domain import BITMAP, Domain, DomainDisk
@@ -71,6 +77,7 @@ class LibvirtVm:
     Args:
         key: Distinguishes the checkpoints for one receiver from those for others.
         excluded_disks: Shell patterns for the names of disks that are not replicated.
+        allow_plaintext: Whether disks that the host encrypts may be replicated.
         known_keys: See `stale_bitmaps.abandoned_prefixes`.
     """
 
@@ -81,11 +88,13 @@ class LibvirtVm:
         key: str,
         excluded_disks: Sequence[str] = (),
         exclude_tpm: bool = False,
+        allow_plaintext: bool = False,
         known_keys: Callable[[], Mapping[str, str]] = dict,
     ) -> None:
         self.name = name
         self.excluded_disks = excluded_disks
         self.exclude_tpm = exclude_tpm
+        self.allow_plaintext = allow_plaintext
         self.prefix = f"{PREFIX}{key}-"
         self._known_keys = known_keys
 
@@ -156,6 +165,8 @@ class LibvirtVm:
         domain = domains.exclude_disks(full_domain, self.excluded_disks)
         if not domain.disks:
             raise NoDisksError("the VM has no disk to replicate, or all of its disks are excluded")
+        domain = await asyncio.to_thread(mark_dm_crypt, domain)
+        host_encryption.require_permission(domain.encrypted_disks, is_allowed=self.allow_plaintext)
         if domain.has_iothreads:
             await _check_iothread_support(domain)
         existing = checked(checkpoint_list).split()
@@ -348,6 +359,17 @@ def _disable_bitmaps_on_old_qcow2(domain: Domain) -> Domain:
 
     disks = [
         replace(each, supports_bitmaps=each.supports_bitmaps and not is_old(each)) for each in domain.disks
+    ]
+    return replace(domain, disks=tuple(disks))
+
+
+def mark_dm_crypt(domain: Domain) -> Domain:
+    """Return the domain with `encrypted` also set on the disks that the host's kernel decrypts."""
+    disks = [
+        replace(disk, encrypted=True)
+        if host_encryption.any_is_dm_crypt([disk.path, *(layer.path for layer in disk.backing)])
+        else disk
+        for disk in domain.disks
     ]
     return replace(domain, disks=tuple(disks))
 

@@ -42,13 +42,22 @@ def is_proxmox_host() -> bool:
 
 
 class ProxmoxVm:
-    """The Proxmox VE VM with this ID. For `key`, `scratch` and `excluded_disks`, see `QemuVm`."""
+    """The Proxmox VE VM with this ID. For the other arguments, see `QemuVm`."""
 
-    def __init__(self, vmid: str, *, key: str, scratch: Path, excluded_disks: Sequence[str] = ()) -> None:
+    def __init__(
+        self,
+        vmid: str,
+        *,
+        key: str,
+        scratch: Path,
+        excluded_disks: Sequence[str] = (),
+        allow_plaintext: bool = False,
+    ) -> None:
         self._vmid = vmid
         self._key = key
         self._scratch = scratch
         self._excluded_disks = excluded_disks
+        self._allow_plaintext = allow_plaintext
 
     async def read_uuid(self) -> str | None:
         return proxmox_config.identity(self._vmid, _read_config(self._vmid))
@@ -76,6 +85,7 @@ class ProxmoxVm:
                 scratch=self._scratch,
                 lock=lock.fileno(),
                 excluded_disks=self._excluded_disks,
+                allow_plaintext=self._allow_plaintext,
                 no_freeze_reason=None
                 if proxmox_config.may_freeze(options)
                 else "the VM's `agent` option disables freezing",

@@ -24,7 +24,7 @@ from typing import Final
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.vms import qemu_options
 from dwcp_runtime.vms.errors import NoDisksError, PermanentError, RetryableError, VmUnavailableError
-from dwcp_runtime.vms.protect import firmware_reader, guest_agent, qemu_disks, scratch_space
+from dwcp_runtime.vms.protect import firmware_reader, guest_agent, host_encryption, qemu_disks, scratch_space
 from dwcp_runtime.vms.protect.disk_identity import bitmap_name, file_stamps, fingerprint, inspect_process
 from dwcp_runtime.vms.protect.domain import NVRAM_LABEL, TPM_LABEL
 from dwcp_runtime.vms.protect.final_point import FinalPoint
@@ -81,6 +81,8 @@ class QemuVm:
     """The descriptor of a locked file that keeps other programs off the disks. They share the QMP socket."""
     excluded_disks: Sequence[str] = ()
     """Shell patterns for the names of disks that are not replicated."""
+    allow_plaintext: bool = False
+    """Whether disks that the host encrypts may be replicated."""
     no_freeze_reason: str | None = None
     """If set, the guest is not frozen, and this is reported as the reason."""
     final: FinalPoint | None = None
@@ -111,6 +113,10 @@ class QemuVm:
             ]
             if not disks:
                 raise NoDisksError("the VM has no disk to replicate, or all of its disks are excluded")
+            disks = await asyncio.to_thread(_mark_dm_crypt, disks)
+            host_encryption.require_permission(
+                [each.name for each in disks if each.encrypted], is_allowed=self.allow_plaintext
+            )
             images = await asyncio.to_thread(_fingerprints, disks, monitor.pid)
             base_bitmaps = self._bitmap_names(since, images) if since else {}
             await self._remove_old_bitmaps(monitor, disks, keep=base_bitmaps)
@@ -381,6 +387,15 @@ async def _export_disk(monitor: Monitor, server: _NbdServer, disk: QemuDisk, sin
         supports_bitmaps=not is_shared,
         encrypted=disk.encrypted,
     )
+
+
+def _mark_dm_crypt(disks: Sequence[QemuDisk]) -> list[QemuDisk]:
+    return [
+        replace(disk, encrypted=True)
+        if host_encryption.any_is_dm_crypt(layer.path for layer in disk.layers)
+        else disk
+        for disk in disks
+    ]
 
 
 def _fingerprints(disks: Sequence[QemuDisk], pid: int) -> dict[str, str]:

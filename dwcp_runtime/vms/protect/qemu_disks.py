@@ -51,6 +51,9 @@ _FLASH: Final = re.compile(r"/machine/[^/]+\.flash\d+")
 _WITH_BACKING: Final = frozenset({"qcow2", "qcow", "qed", "vmdk"})
 """The image formats that can have a backing file."""
 
+_DECRYPTING_NODE: Final = re.compile(r'"driver": "luks"|"encrypt[."]')
+"""Matches the options of a node that decrypts, in a file name that begins with `json:`."""
+
 _CLUSTER: Final = 512
 _BLANK_IMAGE: Final = b"".join(
     part.ljust(_CLUSTER, b"\0")
@@ -80,7 +83,7 @@ class QemuDisk:
     """The names of the disk's dirty bitmaps that are recording and consistent."""
     read_only: bool
     encrypted: bool = False
-    """True if QEMU decrypts the disk for the guest."""
+    """True if the host decrypts the disk, or one of its backing images, for the guest."""
     layers: tuple[Layer, ...] = ()
     """Its filters and images, from top to bottom."""
     nodes: ViewNodes = field(default_factory=ViewNodes.new, compare=False)
@@ -110,11 +113,23 @@ def parse_disks(blocks: Sequence[Mapping[str, Any]]) -> tuple[QemuDisk, ...]:
                     if "name" in each and each["recording"] and not each.get("inconsistent")
                 ),
                 read_only=inserted["ro"],
-                encrypted=inserted.get("encrypted", False),
+                encrypted=_is_encrypted(inserted["image"]),
                 layers=tuple(_layers(inserted["image"], read_only=inserted["ro"])),
             )
         )
     return tuple(result)
+
+
+def _is_encrypted(image: Mapping[str, Any]) -> bool:
+    """Return whether QEMU decrypts the image, or one below it.
+
+    `encrypted` describes only one node. A node that serves as another's file, such as LUKS below a raw image,
+    appears only in the file name.
+    """
+    name, backing = image["filename"], image.get("backing-image")
+    if image.get("encrypted") or (name.startswith("json:") and _DECRYPTING_NODE.search(name)):
+        return True
+    return backing is not None and _is_encrypted(backing)
 
 
 def _layers(image: Mapping[str, Any] | None, *, read_only: bool) -> Iterator[Layer]:

@@ -23,7 +23,7 @@ from blake3 import blake3
 from charts_py.contract import path_checks
 from dwcp_runtime.vms.errors import RetryableError, ShutOffError, UnreadableWhileOffError, VmUnavailableError
 from dwcp_runtime.vms.protect import domain as domains
-from dwcp_runtime.vms.protect import offline_image
+from dwcp_runtime.vms.protect import host_encryption, offline_image
 from dwcp_runtime.vms.protect.disk_identity import QemuProcess, bitmap_name, file_stamps, fingerprint
 from dwcp_runtime.vms.protect.final_point import FinalPoint
 from dwcp_runtime.vms.protect.host_resources import exclusive_lock
@@ -78,6 +78,12 @@ class DomainWithFinalPoint:
         vm = await self._inspect()
         stack.enter_context(exclusive_lock(vm.domain.uuid))
         stack.enter_context(self._final.once(vm.domain.uuid, vm.version))
+        encrypted = [
+            name
+            for name, chain in vm.chains.items()
+            if await asyncio.to_thread(host_encryption.any_is_dm_crypt, [each.path for each in chain])
+        ]
+        host_encryption.require_permission(encrypted, is_allowed=self._running.allow_plaintext)
         disks = []
         for disk in vm.domain.disks:
             chain = vm.chains[disk.name]
@@ -97,6 +103,7 @@ class DomainWithFinalPoint:
                     connections=connections,
                     dirty_context=dirty_context,
                     supports_bitmaps=disk.supports_bitmaps,
+                    encrypted=disk.name in encrypted,
                 )
             )
         unclean = f"the VM is off, but libvirt does not report a clean shutdown (reason: {vm.reason})"
