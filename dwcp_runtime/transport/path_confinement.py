@@ -1,4 +1,4 @@
-"""Confine paths to the directory that a receiver serves.
+"""Confine paths to the directory that a receiver serves, or to the paths that a user has named.
 
 A path is always checked by where it points after all symlinks are resolved, never by how it is spelled.
 `reserved_name` decides which spellings of a reserved name are reserved too.
@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import os
 import tempfile
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Final, Protocol
 
 from charts_py.contract import path_checks
 from dwcp_runtime.transport.spelling import similarity_key
@@ -24,6 +25,8 @@ RESERVED_NAMES: Final = frozenset({RECEIVER_DIR, RECOVERY_POINTS_DIR})
 
 BACKUP_CONTROL_FILES: Final = (".kopiaignore", "CACHEDIR.TAG")
 """Velero's Kopia uploader obeys these files. In the top directory, either one can exclude all VMs."""
+
+SYMLINK_LOOP: Final = "the symlink points to one of its parent directories"
 
 _RESERVED_BY_KEY: Final = {similarity_key(name): name for name in (*RESERVED_NAMES, *BACKUP_CONTROL_FILES)}
 
@@ -58,14 +61,49 @@ def reserved_reason(root: Path, requested: Sequence[str], place: Place) -> str:
     return "a symlink in the path points to the receiver's internal files"
 
 
-def check_open(root: Path, file: int, path: str) -> None:
-    """Raise PathRefusedError if the open `file` is outside `root` or reserved.
+class Boundary(Protocol):
+    """The files that a sender may read."""
+
+    def check(self, real_path: str) -> None:
+        """Raise PathRefusedError if `real_path`, which is free of symlinks, is outside the boundary."""
+
+
+@dataclass(frozen=True)
+class ServedDirectory:
+    """The boundary of a download: the files in `root`, except for the receiver's internal files."""
+
+    root: Path
+
+    def check(self, real_path: str) -> None:
+        # The top directory contains the internal files.
+        if not resolve_within(self.root, [real_path]):
+            raise PathRefusedError(SYMLINK_LOOP)
+
+
+class NamedPaths:
+    """The boundary of `dwcp send`: the paths on its command line, wherever they point, and their contents."""
+
+    def __init__(self, paths: Iterable[str]) -> None:
+        self._real_paths = {os.path.realpath(path).rstrip("/") for path in paths}
+
+    def check(self, real_path: str) -> None:
+        while real_path not in self._real_paths:
+            if not real_path:
+                raise PathRefusedError(
+                    "the symlink points outside the directory; add its target as a PATH, skip it with "
+                    "--exclude, or send the link itself with --archive"
+                )
+            real_path = real_path.rpartition("/")[0]
+
+
+def check_open(boundary: Boundary, file: int, path: str) -> None:
+    """Raise PathRefusedError if the open `file` is outside `boundary`.
 
     A symlink may have been placed in `path` between the first check and opening the file.
     """
     actual_path = os.readlink(f"/proc/self/fd/{file}")  # noqa: PTH115 - Path is too slow for each small file
     if actual_path != path:
-        resolve_within(root, [actual_path])
+        boundary.check(actual_path)
 
 
 def check_keeps_backup(root: Path, place: Place) -> None:

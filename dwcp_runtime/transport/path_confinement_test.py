@@ -70,8 +70,8 @@ def test_bind_mount_of_reserved_directory_is_reserved(root):
 def test_check_open_refuses_a_file_swapped_for_a_symlink(root):
     path = root / "photos/in/file"
     with path.open("rb") as file:
-        path_confinement.check_open(root, file.fileno(), str(path))
+        path_confinement.check_open(path_confinement.ServedDirectory(root), file.fileno(), str(path))
     path.unlink()
     path.symlink_to(root / "recovery-points/web/file")
     with path.open("rb") as file, pytest.raises(PathRefusedError):
-        path_confinement.check_open(root, file.fileno(), str(path))
+        path_confinement.check_open(path_confinement.ServedDirectory(root), file.fileno(), str(path))

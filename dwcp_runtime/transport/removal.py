@@ -5,7 +5,7 @@ Both sides use these rules:
 - With `--delete`, the sender lists the receiver's files. The filter patterns and `--max-delete` determine
   what to remove, and exactly that is removed. This includes entries that are in the way because a file has
   become a directory, or the reverse. The listing is first translated to the sender's spelling of each name;
-  see `spelling`.
+  see `spelling`. A source directory without files removes nothing, because it may be an unmounted volume.
 - Without an explicit request, a receiver removes only single entries: a file or link where a directory is to
   be created, or an empty directory. rsync does the same without `--delete` and `--force`.
 """
@@ -21,8 +21,24 @@ from typing import Final, NamedTuple, Protocol
 
 from blake3 import blake3
 
+from dwcp_runtime.transport.target_name import RECEIVER_DIR
+
 NOT_A_DIRECTORY: Final = "the name exists and is not a directory"
 """Senders match this exact text to learn from an older receiver that a name exists; see `spelling`."""
+
+IGNORED_IN_EMPTY_SOURCE: Final = frozenset({"lost+found", RECEIVER_DIR})
+"""Directories that fsck and dwcp create. A source that has files only in these counts as empty."""
+
+_KEPT: Final = "the existing entry was kept; see --delete"
+
+
+def empty_source_reason(*, is_download: bool) -> str:
+    """Return the message for a source directory without files whose mirror was kept."""
+    command = "rm -r" if is_download else "dwcp rm -r"
+    return (
+        "the directory has no files, so --delete removed nothing from its mirror; check that its volume is "
+        f"mounted, or empty the mirror with `{command}`"
+    )
 
 
 class Excluder(Protocol):
@@ -93,13 +109,23 @@ class RemovalPlan:
         self.after.extend(other.after)
         self.refused.update(other.refused)
 
+    def outside(self, directory: str) -> RemovalPlan:
+        """Return this plan without the removals in `directory`. An empty name means the top directory."""
+        prefix = member_name(directory, "")
+        kept = [tree.name for tree in self.before if tree.name.startswith(prefix)]
+        return RemovalPlan(
+            names=[name for name in self.names if not name.startswith(prefix)],
+            before=[tree for tree in self.before if not tree.name.startswith(prefix)],
+            after=[tree for tree in self.after if not tree.name.startswith(prefix)],
+            refused=self.refused | dict.fromkeys(kept, _KEPT),
+        )
+
     def limited(self, max_count: int) -> RemovalPlan:
         """Return this plan, or an empty plan if this one would remove more than `max_count` entries."""
         if len(self.names) <= max_count:
             return self
         return RemovalPlan(
-            refused=self.refused
-            | dict.fromkeys((tree.name for tree in self.before), "the existing entry was kept; see --delete"),
+            refused=self.refused | dict.fromkeys((tree.name for tree in self.before), _KEPT),
             reason=f"{len(self.names)} files and directories would be removed, but --max-delete allows "
             f"{max_count}; nothing was removed",
         )

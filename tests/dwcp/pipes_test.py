@@ -50,3 +50,33 @@ async def test_failed_command_or_wrong_size_keeps_the_existing_file(tmp_path):
         sent = await shell(receiver, "printf 'fives' | {dwcp} send - {host}/dump --insecure --size 5")
         assert sent.returncode == 0, sent.stderr
     assert (tmp_path / "dump").read_text() == "fives"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("line", "code", "message"),
+    [
+        ("false | {dwcp} send - {host}/dump", 2, "--command"),
+        ("head -c 20000000 /dev/urandom | {dwcp} send - {host}/dump", 2, "--size"),
+        ("< /dev/null {dwcp} send - {host}/dump", 2, "--command"),
+        ("{dwcp} send --archive <(false) {host}/dump", 2, "is a pipe"),
+        ("{dwcp} send - {host}/dump --command 'false; echo cleaned up'", 6, "nothing was stored"),
+        ("{dwcp} send - {host}/dump --command 'echo today' --dry-run", 2, "--dry-run"),
+    ],
+)
+async def test_input_that_may_be_incomplete_keeps_the_existing_file(tmp_path, line, code, message):
+    (tmp_path / "dump").write_text("yesterday")
+    async with receiving(tmp_path) as receiver:
+        sent = await shell(receiver, f"{line} --insecure")
+    assert (sent.returncode, message in sent.stderr.decode()) == (code, True), sent.stderr
+    assert (tmp_path / "dump").read_text() == "yesterday"
+
+
+@pytest.mark.slow
+async def test_file_on_standard_input_replaces_the_existing_file(tmp_path):
+    (tmp_path / "dump").write_text("yesterday")
+    (tmp_path / "new").write_text("today")
+    async with receiving(tmp_path) as receiver:
+        source = shlex.quote(str(tmp_path / "new"))
+        sent = await shell(receiver, f"{{dwcp}} send - {{host}}/dump --insecure < {source}")
+    assert (sent.returncode, (tmp_path / "dump").read_text()) == (0, "today"), sent.stderr

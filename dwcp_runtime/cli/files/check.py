@@ -49,13 +49,15 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
 
 
 def _run(arguments: argparse.Namespace) -> int:
+    from dwcp_runtime.transport.path_confinement import NamedPaths
     from dwcp_runtime.transport.send.listing import Listing, SourcePath
 
     with user_errors(ValueError):
         receiver, _ = parse_target(arguments.target, default_name="it")
         remote_names = map_remote_names(arguments.paths, arguments.target.partition("/")[2])
     sources = [SourcePath.from_argument(*each) for each in remote_names]
-    listing = Listing(archive=arguments.archive, filters=transfer_options.filters(arguments))
+    filters = transfer_options.filters(arguments)
+    listing = Listing(archive=arguments.archive, filters=filters, boundary=NamedPaths(arguments.paths))
 
     async def compare_all(client: QueryClient) -> int:
         all_differences: list[tuple[str, Difference]] = []

@@ -9,6 +9,7 @@ import argparse
 import shutil
 import sys
 import tempfile
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -122,6 +123,7 @@ def _download_to(arguments: argparse.Namespace, path: str) -> int:
                 transfer_options.has_multi_file_option(arguments)
                 or arguments.names
                 or arguments.source.endswith("/")
+                or path_checks.is_dir(Path(path, name.rpartition("/")[2]))
             )
             transfer_options.max_deletes(arguments)
             request = GetRequest(
@@ -134,17 +136,14 @@ def _download_to(arguments: argparse.Namespace, path: str) -> int:
                 retry_timeout=transfer_options.retry_timeout(arguments),
             )
             dial = tls_options.create_dialer(arguments, receiver)
-        not_found_message = None
         if not is_many:
             _check_writable(request.path.parent)
-            try:
+            # If the receiver has no such file, the name may refer to a directory.
+            with suppress(_RemoteFileNotFoundError):
                 return run_async(_get(arguments, request, dial))
-            except _RemoteFileNotFoundError as error:
-                # The name may refer to a directory.
-                not_found_message = str(error)
         from dwcp_runtime.cli.files import get_many
 
-        return run_async(get_many.run(arguments, path, request, dial, not_found_message=not_found_message))
+        return run_async(get_many.run(arguments, path, request, dial))
 
 
 class _RemoteFileNotFoundError(Exception):
@@ -199,7 +198,7 @@ async def _get(arguments: argparse.Namespace, request: GetRequest, dial: Dial) -
     )
     outcome, error = getter.progress(), getter.error
     if error is not None and error.code is ErrorCode.BAD_NAME and error.from_peer:
-        raise _RemoteFileNotFoundError(error.display_message)
+        raise _RemoteFileNotFoundError
     if not (arguments.quiet and outcome.state is State.DONE):
         # When writing to standard output, the temporary file's path means nothing to the user.
         display_name = request.name if arguments.path == _STDOUT else outcome.name

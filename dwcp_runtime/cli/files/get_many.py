@@ -8,15 +8,17 @@ import os
 import stat
 import tempfile
 import time
+from collections.abc import Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePath
-from typing import Any
+from typing import Any, NamedTuple
 
 from charts_py.contract import path_checks
 from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.cli.shared import console, exit_codes, target, transfer_options, watched_transfer
 from dwcp_runtime.cli.shared.quantities import format_duration, format_size
+from dwcp_runtime.transport import removal
 from dwcp_runtime.transport.bundle import Entry
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.get.downloader import DirectoryDownloader, Downloader
@@ -24,6 +26,7 @@ from dwcp_runtime.transport.get.request import GetRequest
 from dwcp_runtime.transport.packed_list import PackedList
 from dwcp_runtime.transport.query.client import QueryClient
 from dwcp_runtime.transport.receive.attributes import AttributeSetter
+from dwcp_runtime.transport.send.filters import Filters, parse_rules
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 
@@ -40,22 +43,66 @@ def destination(path: str, name: str, *, is_directory: bool, several: bool) -> P
     return Path(path)
 
 
+class _Download(NamedTuple):
+    """A remote name as the user wrote it, its entry in the receiver's listing, and its local path."""
+
+    name: str
+    entry: list[Any]
+    local_path: Path
+
+    @property
+    def is_directory(self) -> bool:
+        return stat.S_ISDIR(self.entry[1])
+
+
+def _check_destinations(downloads: Sequence[_Download], *, deletes: bool) -> None:
+    """Raise DwcpError if one download would replace or delete the files of another."""
+    by_path: dict[Path, _Download] = {}
+    for each in sorted(downloads, key=lambda each: len(each.local_path.parts)):
+        other = by_path.setdefault(each.local_path, each)
+        if deletes:
+            other = by_path.get(each.local_path.parent, other)
+        if other.name != each.name and (deletes or not (each.is_directory and other.is_directory)):
+            raise DwcpError(
+                ErrorCode.BAD_NAME,
+                f"{other.name} and {each.name} would both be stored at {other.local_path}, where one would "
+                "remove the other; download them to separate directories",
+            )
+
+
+async def _has_files(client: QueryClient, name: str, filters: Filters) -> bool:
+    """Return whether a remote directory is not an empty source.
+
+    The listing stops at the first level that has a file.
+    """
+    directories = [name]
+    while directories:
+        entries = (await client.query("list", directories, deep=False)).entries
+        directories = []
+        for member, mode, *_ in entries:
+            is_directory = stat.S_ISDIR(mode)
+            if filters.excludes(member.removeprefix(f"{name}/"), is_directory=is_directory):
+                continue
+            if not is_directory:
+                return True
+            if member.rpartition("/")[2] not in removal.IGNORED_IN_EMPTY_SOURCE:
+                directories.append(member)
+    return False
+
+
 async def run(
     arguments: argparse.Namespace,
     path: str,
     request: GetRequest,
     dial: Dial,
-    *,
-    not_found_message: str | None,
 ) -> int:
-    """Download all requested names, and return the exit code.
-
-    `not_found_message` is the receiver's error from an earlier attempt to download the name as a file. It is
-    reported if the receiver is too old to serve directories.
-    """
+    """Download all requested names, and return the exit code."""
     started = time.monotonic()
     names = [arguments.source.partition("/")[2], *arguments.names]
-    download = _GetMany(arguments=arguments, names=names, path=path, request=request, dial=dial)
+    patterns = transfer_options.patterns(arguments)
+    download = _GetMany(
+        arguments=arguments, names=names, path=path, patterns=patterns, request=request, dial=dial
+    )
     error: DwcpError | None = None
     task = asyncio.ensure_future(download.run())
     try:
@@ -67,8 +114,6 @@ async def run(
         )
     except DwcpError as raised:
         error = raised
-        if not_found_message and raised.code is ErrorCode.VERSION:
-            error = DwcpError(ErrorCode.BAD_NAME, not_found_message)
     code = download.print_summary(error, time.monotonic() - started, is_interrupted=task.cancelled())
     if arguments.json:
         console.print_json(download.as_json())
@@ -82,6 +127,7 @@ class _GetMany:
     arguments: argparse.Namespace
     names: list[str]
     path: str
+    patterns: list[tuple[str, bool]]
     request: GetRequest
     dial: Dial
     report: dict[str, Any] = field(
@@ -91,11 +137,13 @@ class _GetMany:
     changes: PackedList[tuple[str, str]] = field(default_factory=PackedList)
     current: DirectoryDownloader | Downloader | None = None
 
+    @property
+    def _client(self) -> QueryClient:
+        return QueryClient(dial=self.dial, peer=self.request.peer, retry_timeout=self.request.retry_timeout)
+
     async def run(self) -> None:
-        request = self.request
-        client = QueryClient(dial=self.dial, peer=request.peer, retry_timeout=request.retry_timeout)
         names = [name.rstrip("/") for name in self.names]
-        response = await client.query("list", names, itself=True)
+        response = await self._client.query("list", names, itself=True)
         if response.refused and len(self.names) == 1:
             raise DwcpError(ErrorCode.BAD_NAME, ": ".join(response.refused[0]))
         first = self.arguments.source
@@ -103,14 +151,24 @@ class _GetMany:
             (name, reason + target.repeated_host_hint(first, name)) for name, reason in response.refused
         ]
         entries = {entry[0]: entry for entry in response.entries}
-        for name in self.names:
-            if (entry := entries.get(name.rstrip("/"))) is not None:
-                await self._get(name, entry)
+        downloads = [
+            _Download(
+                name,
+                entry,
+                destination(
+                    self.path, name, is_directory=stat.S_ISDIR(entry[1]), several=len(self.names) > 1
+                ),
+            )
+            for name in self.names
+            if (entry := entries.get(name.rstrip("/"))) is not None
+        ]
+        _check_destinations(downloads, deletes=self.arguments.delete)
+        for download in downloads:
+            await self._get(download)
 
-    async def _get(self, name: str, entry: list[Any]) -> None:
-        is_directory = stat.S_ISDIR(entry[1])
-        local_path = destination(self.path, name, is_directory=is_directory, several=len(self.names) > 1)
-        if is_directory:
+    async def _get(self, download: _Download) -> None:
+        name, entry, local_path = download
+        if download.is_directory:
             await self._get_directory(name.rstrip("/"), local_path, entry)
         elif stat.S_ISREG(entry[1]):
             await self._get_file(name, local_path, entry)
@@ -143,10 +201,13 @@ class _GetMany:
             "archive": arguments.archive,
             "checksum": arguments.checksum,
             "dry": arguments.dry_run,
-            "patterns": transfer_options.patterns(arguments),
+            "patterns": self.patterns,
         }
+        is_empty = False
         if (max_deletes := transfer_options.max_deletes(arguments)) is not None:
-            options["deletes"] = max_deletes
+            # The peer plans the removals, and 3.7.0 lets an empty directory remove all files.
+            is_empty = not await _has_files(self._client, name, Filters(parse_rules(self.patterns)))
+            options["deletes"] = 0 if is_empty else max_deletes
         with ExitStack() as stack:
             into = local_path
             if arguments.dry_run and not path_checks.is_dir(local_path):
@@ -159,7 +220,11 @@ class _GetMany:
             outcome = await getter.run()
         for key in ("files", "unchanged", "unchanged_by_time", "wire"):
             self.report[key] += outcome.report.get(key, 0)
-        self.skipped += [(f"{name}/{path}", reason) for path, reason in outcome.skipped]
+        for path, reason in outcome.skipped:
+            if is_empty and path == "--delete":
+                self.skipped.append((f"{name}/", removal.empty_source_reason(is_download=True)))
+            else:
+                self.skipped.append((f"{name}/{path}", reason))
         self.changes.extend(
             (str(local_path / relative_name), change) for relative_name, change in outcome.changes
         )

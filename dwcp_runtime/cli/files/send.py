@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 from charts_py.contract import path_checks
 from charts_py.contract.program.command_line import CommandParser
 from dwcp_runtime.cli.files.send_report import report_many
-from dwcp_runtime.cli.files.send_stream import STDIN, stream_request
+from dwcp_runtime.cli.files.send_stream import REPLACEMENT_REFUSAL, STDIN, check_not_a_pipe, stream_request
 from dwcp_runtime.cli.shared import (
     console,
     exit_codes,
@@ -29,7 +29,7 @@ from dwcp_runtime.transport.progress import Progress, State
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import NONE, Capability
-from dwcp_runtime.transport.wire.errors import DwcpError
+from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import NO_STORE_FLAGS, StoreFlags
 
 if TYPE_CHECKING:
@@ -48,8 +48,8 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         "again.\n\n"
         "A single PATH is stored as NAME. If there are several paths, or NAME ends in a slash, they are "
         "stored in the directory NAME. As in rsync, PATH/ sends only the contents of a directory.\n\n"
-        "If PATH is -, dwcp sends the output of --command, or standard input. Prefer --command, because "
-        "dwcp cannot detect that an earlier program in a pipeline failed.\n\n"
+        "If PATH is -, dwcp sends the output of --command, or standard input. A pipe on standard input "
+        "replaces an existing file only with --size.\n\n"
         "If the source is modified during the transfer, other than by appending, dwcp exits with code 6. "
         "It cannot detect writes to the file behind a loop device, to the disks below a logical volume, or "
         "through a memory mapping on tmpfs, so send a snapshot of such sources.",
@@ -67,13 +67,13 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         parser,
         {
             "--command COMMAND": (
-                "with - as PATH: send the output of this shell command. Nothing is stored if the command "
-                "fails"
+                "with - as PATH: send the output of this shell command, which runs with -e and -o pipefail. "
+                "Nothing is stored if it fails"
             ),
             "-a --archive": (
                 "preserve symlinks, permissions, modification times, groups and owners, and device files "
                 "if the receiver allows them, as rsync does. Without this option, symlinks are followed "
-                "and the umask applies to new files"
+                "if they point into a PATH, and the umask applies to new files"
             ),
             "-c --checksum": (
                 "with --archive: compare the contents of small files even if their size and modification "
@@ -155,6 +155,8 @@ def _choose_transfer(
         return partial(_send_one, arguments, stream_request(arguments, request), dial)
     if arguments.command is not None or arguments.size is not None:
         raise ValueError("--command and --size require - as PATH")
+    if len(arguments.paths) == 1:
+        check_not_a_pipe(arguments.paths[0])
     has_many_files = len(arguments.paths) > 1 or path_checks.is_dir(Path(arguments.paths[0]))
     if has_many_files or transfer_options.has_multi_file_option(arguments):
         return partial(_send_many, arguments, _many_sender_factory(arguments, request, dial))
@@ -164,6 +166,8 @@ def _choose_transfer(
 async def _send_one(arguments: argparse.Namespace, request: SendRequest, dial: Dial) -> int:
     sender = Sender(request, dial=dial)
     outcome = await _run_with_progress(sender, quiet=arguments.quiet)
+    if sender.error is not None and sender.error.code is ErrorCode.PRECONDITION:
+        outcome = replace(outcome, error=REPLACEMENT_REFUSAL)
     is_done = outcome.state is State.DONE
     if not (arguments.quiet and is_done):
         console.err(progress_line.summary(outcome))

@@ -24,7 +24,7 @@ VERIFICATION_FAILED: Final = ExitCode(
     6, "the source changed during the transfer, or verification failed; nothing was stored"
 )
 PROTOCOL: Final = ExitCode(7, "the peer uses an incompatible protocol or version")
-PARTIAL: Final = ExitCode(8, "some files were not transferred; the output lists them with the reasons")
+PARTIAL: Final = ExitCode(8, "some files were not transferred or deleted; the output lists the reasons")
 INTERRUPTED: Final = ExitCode(130, "interrupted by Ctrl-C or SIGTERM; run the command again to resume")
 
 SEND: Final = (
@@ -50,6 +50,7 @@ GET: Final = (
     ),
     VERIFICATION_FAILED,
     PROTOCOL,
+    PARTIAL,
     INTERNAL_ERROR,
     INTERRUPTED,
 )
@@ -74,6 +75,7 @@ RECEIVE: Final = (STOPPED, BAD_INPUT)
 
 _BY_ERROR_CODE: Final = {
     ErrorCode.BAD_NAME: BAD_INPUT,
+    ErrorCode.PRECONDITION: BAD_INPUT,
     ErrorCode.UNAUTHORISED: REFUSED,
     ErrorCode.NO_SPACE: NO_SPACE,
     ErrorCode.ROOT_MISMATCH: VERIFICATION_FAILED,

@@ -118,7 +118,8 @@ def add_change_options(parser: argparse.ArgumentParser, deleted_files: str, requ
             "-n --dry-run": "list the changes without making them",
             "-v --verbose": "list each file that is transferred, created, updated or deleted",
             "--delete": (
-                f"in directories, delete {deleted_files}, except those that match --exclude{requirement}"
+                f"in directories, delete {deleted_files}, except those that match --exclude. A source "
+                f"directory without files deletes nothing{requirement}"
             ),
         },
     )

@@ -15,7 +15,7 @@ def readable_file(directory: Path, name: str) -> Path:
     """Return the real path of the file `name` in `directory`.
 
     Symlinks are resolved first, and their targets are checked. A sender can create symlinks and could swap
-    one before the file is opened, so the check is repeated on the open file; see `SendRequest.served_root`.
+    one before the file is opened, so the check is repeated on the open file; see `SendRequest.boundary`.
 
     Raises:
         DwcpError: `bad-name` if the target is not a regular file in `directory`, or is one of the receiver's

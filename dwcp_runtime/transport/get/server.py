@@ -18,6 +18,7 @@ from dwcp_runtime.transport.connection.dial import DIAL_TIMEOUT_SECONDS
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection
 from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.get.readable_file import readable_directory, readable_file
+from dwcp_runtime.transport.path_confinement import ServedDirectory
 from dwcp_runtime.transport.progress import Progress
 from dwcp_runtime.transport.query import remote_listing
 from dwcp_runtime.transport.query.remote_listing import json_chunks
@@ -114,12 +115,15 @@ class GetServer:
         """Send the contents of a directory in response to a `send` query."""
         (name,) = query["send"]
         directory = await asyncio.to_thread(readable_directory, self._root, name)
+        itself = await asyncio.to_thread(
+            lambda: remote_listing.describe_entry(directory, name, directory.stat())
+        )
         low, high = query.get("streams", (1, 64))
         sender = MultiFileSender(
             SendRequest(
                 path=directory,
                 name=directory.name,
-                served_root=self._root.resolve(),
+                boundary=ServedDirectory(self._root.resolve()),
                 is_download=True,
                 peer=peer,
                 streams=(max(1, min(int(low), MAX_STREAMS)), max(1, min(int(high), MAX_STREAMS))),
@@ -147,7 +151,7 @@ class GetServer:
                 "left_behind": sender.dropped_metadata,
                 "wire": progress.wire,
                 "size": progress.size,
-                "itself": remote_listing.describe_entry(directory, name, directory.stat()),
+                "itself": itself,
             }
             changes = ((changed_name, change.value) for changed_name, change in sender.changes)
             refused = [
@@ -183,7 +187,7 @@ class GetServer:
             SendRequest(
                 path=await asyncio.to_thread(readable_file, self._root, frame.name),
                 name=frame.name,
-                served_root=self._root.resolve(),
+                boundary=ServedDirectory(self._root.resolve()),
                 is_download=True,
                 peer=peer,
                 streams=(frame.min_streams, frame.max_streams),

@@ -414,7 +414,12 @@ class IncomingTransfer:
         try:
             error = self._lifetime.error
             is_disk_full = error is not None and error.code is ErrorCode.NO_SPACE
-            if not staging.is_resumable or (is_disk_full and (self._fit_at_start or not self._resumed_bytes)):
+            if error is not None and error.code is ErrorCode.PRECONDITION and staging.has_unknown_size:
+                # A pipe cannot be sent again, so nothing would resume this stage.
+                await self._loop.run_in_executor(None, staging.discard)
+            elif not staging.is_resumable or (
+                is_disk_full and (self._fit_at_start or not self._resumed_bytes)
+            ):
                 # Otherwise a full disk would stay full and block all senders. The data of an earlier attempt
                 # is kept if the rest did not fit at the start, because other transfers may need the space
                 # only temporarily.

@@ -126,7 +126,7 @@ class Staging:
         self.block_map = opened.block_map
         self.blocks = opened.block_map.blocks
         self.published = opened.published
-        self._has_unknown_size = files.has_unknown_size
+        self.has_unknown_size = files.has_unknown_size
         self._is_synced = files.is_synced
         self.target = target
         self._part = files.part
@@ -337,7 +337,7 @@ class Staging:
 
         Raise `malformed` for any other file.
         """
-        if not self._has_unknown_size or self.block_map.final_size is not None or size > self.request.size:
+        if not self.has_unknown_size or self.block_map.final_size is not None or size > self.request.size:
             raise DwcpError(
                 ErrorCode.MALFORMED, "ENDS is valid only for a file of unknown size, and only once"
             )
@@ -346,7 +346,7 @@ class Staging:
     @property
     def size(self) -> int:
         """The file's size or, while that is unknown, the number of durable bytes."""
-        if not self._has_unknown_size:
+        if not self.has_unknown_size:
             return self.request.size
         return (
             self.block_map.durable_bytes if self.block_map.final_size is None else self.block_map.final_size

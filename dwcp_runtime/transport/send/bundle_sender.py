@@ -230,7 +230,7 @@ class BundleSender:
             request = replace(
                 self._request.with_streams_for(size),
                 path=path,
-                served_root=None,
+                boundary=None,
                 name=f"{self._request.name} ({names_digest})",
                 is_bundle=True,
                 needs=needs | self._request.needs,

@@ -215,6 +215,22 @@ class Comparison:
             first += len(chunk)
         return different
 
+    async def find_present(self, files: Sequence[LocalEntry]) -> list[LocalEntry]:
+        """Return the files whose content the receiver has.
+
+        Unlike `find_different_content`, this reads only the files that have the same size on both sides.
+        """
+        present: list[LocalEntry] = []
+        for chunk in _split_by_size(files):
+            queried = [each.with_entry(each.entry._replace(modified=NO_TIME)) for each in chunk]
+            for index, outcome, remote_digest in await self._bundles.query(queried, BundleFlags.DRY_RUN):
+                if outcome is Outcome.SAME_SIZE:
+                    (local_digest,) = await asyncio.to_thread(self._digests, [chunk[index]])
+                    if local_digest == remote_digest.hex():
+                        present.append(chunk[index])
+        self.record_unchanged([each.entry.size for each in present])
+        return present
+
     async def _contents_match(
         self, files: Sequence[LocalEntry], flags: BundleFlags = NO_FLAGS
     ) -> list[bool | None]:
@@ -235,8 +251,8 @@ class Comparison:
 
         The error is reported when the file is sent.
         """
-        within = self._listing.served_root
-        return [content_digest(each.path, each.entry.size, served_root=within) for each in files]
+        within = self._listing.boundary
+        return [content_digest(each.path, each.entry.size, boundary=within) for each in files]
 
     async def find_collisions(self, entries: Sequence[LocalEntry]) -> list[Collision]:
         """Return the sent entries that share their entry at the receiver with another one."""

@@ -11,7 +11,7 @@ from typing import Final
 from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, digest
 from dwcp_runtime.encoding.file_blocks import file_root
 from dwcp_runtime.transport.bundle import LARGE_BYTES
-from dwcp_runtime.transport.path_confinement import PathRefusedError, check_open
+from dwcp_runtime.transport.path_confinement import Boundary, PathRefusedError, check_open
 
 READ_AHEAD_FILES: Final = 256
 """The number of files to prefetch at once."""
@@ -45,16 +45,16 @@ def read_ahead(paths: Iterable[str], *, follow: bool) -> None:
 
 
 def read_small_file(
-    path: str, *, follow: bool, served_root: Path | None = None
+    path: str, *, follow: bool, boundary: Boundary | None = None
 ) -> tuple[os.stat_result, bytes]:
     """Return the status and a consistent snapshot of the content of a small file.
 
     Raises:
-        OSError: The file is unreadable, is outside `served_root`, or keeps being modified.
+        OSError: The file is unreadable, is outside `boundary`, or keeps being modified.
     """
     file = _open(path, follow=follow)
     try:
-        _check_confined(served_root, file, path)
+        _check_confined(boundary, file, path)
         before = os.fstat(file)
         for _ in range(_MAX_READ_ATTEMPTS):
             if not stat.S_ISREG(before.st_mode) or before.st_size > 2 * LARGE_BYTES:
@@ -70,26 +70,26 @@ def read_small_file(
     raise OSError("the file was modified while it was being read")
 
 
-def _check_confined(served_root: Path | None, file: int, path: str) -> None:
-    """Raise OSError if the open file is not in the served directory."""
+def _check_confined(boundary: Boundary | None, file: int, path: str) -> None:
+    """Raise OSError if the open file is outside `boundary`."""
     try:
-        if served_root is not None:
-            check_open(served_root, file, path)
+        if boundary is not None:
+            check_open(boundary, file, path)
     except PathRefusedError as error:
         raise OSError(str(error)) from None
 
 
 def content_digest(
-    path: Path | str, size: int, *, follow: bool = True, served_root: Path | None = None
+    path: Path | str, size: int, *, follow: bool = True, boundary: Boundary | None = None
 ) -> str | None:
     """Return the digest by which both sides compare contents.
 
-    The result is None if the file is unreadable or outside `served_root`.
+    The result is None if the file is unreadable or outside `boundary`.
     """
     try:
         file = _open(path, follow=follow)
         try:
-            _check_confined(served_root, file, str(path))
+            _check_confined(boundary, file, str(path))
             if size < LARGE_BYTES:
                 return digest(os.pread(file, size, 0)).hex()
             root = file_root(file)

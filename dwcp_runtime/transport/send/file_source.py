@@ -22,7 +22,7 @@ from charts_py.contract import path_checks
 from dwcp_runtime.encoding.block_digest import digest
 from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.encoding.file_blocks import holes, next_data_offset, read_into, stored_bytes
-from dwcp_runtime.transport.path_confinement import PathRefusedError, check_open
+from dwcp_runtime.transport.path_confinement import Boundary, PathRefusedError, check_open
 from dwcp_runtime.transport.send.block_source import BlockSource
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.limits import clamp_file_time
@@ -50,16 +50,16 @@ class FileSource(BlockSource):
 
     Raises:
         DwcpError: `io` if the file cannot be read, or if it is a device that is mounted read-write and
-            `force_mounted` is not set. `bad-name` if the file is not within `served_root`.
+            `force_mounted` is not set. `bad-name` if the file is not within `boundary`.
     """
 
-    def __init__(self, path: Path, *, force_mounted: bool = False, served_root: Path | None = None) -> None:
+    def __init__(self, path: Path, *, force_mounted: bool = False, boundary: Boundary | None = None) -> None:
         self.path = path
         try:
             self._file = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
             try:
-                if served_root is not None:
-                    check_open(served_root, self._file, str(path))
+                if boundary is not None:
+                    check_open(boundary, self._file, str(path))
                 self._initialize(force_mounted)
             except BaseException:
                 os.close(self._file)

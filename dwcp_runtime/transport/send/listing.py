@@ -16,7 +16,8 @@ from typing import Final, NamedTuple
 from dwcp_runtime.transport import directory_digest, extended_attributes, owners
 from dwcp_runtime.transport.bundle import LARGE_BYTES, ContentMode, Entry
 from dwcp_runtime.transport.directory_digest import MAX_MEMBERS_PER_QUERY, Member
-from dwcp_runtime.transport.path_confinement import PathRefusedError, resolve_within
+from dwcp_runtime.transport.path_confinement import SYMLINK_LOOP, Boundary, PathRefusedError
+from dwcp_runtime.transport.removal import IGNORED_IN_EMPTY_SOURCE
 from dwcp_runtime.transport.send.filters import Filters
 from dwcp_runtime.transport.spelling import colliding_names
 from dwcp_runtime.transport.wire.limits import clamp_file_time
@@ -160,7 +161,6 @@ def attribute_kinds(extended: bytes) -> set[str]:
 
 
 _UNSUPPORTED_TYPE: Final = "not a regular file, a directory, or a symlink to either"
-_SYMLINK_LOOP: Final = "the symlink points to one of its parent directories"
 
 
 class _Owners(NamedTuple):
@@ -179,14 +179,17 @@ class Listing:
 
     archive: bool
     filters: Filters = field(default_factory=Filters)
-    served_root: Path | None = None
-    """The served directory, if any. Symlinks are followed only if their targets are accessible within it."""
+    boundary: Boundary | None = None
+    """Symlinks in a directory are followed only if their targets are within this boundary."""
     skipped: list[SkippedEntry] = field(default_factory=list)
     dropped_metadata: Counter[str] = field(default_factory=Counter)
     """For each kind of metadata that could not be preserved, the number of entries that have it."""
     files: int = 0
     size: int = 0
     is_empty: bool = True
+    empty_sources: list[SourcePath] = field(default_factory=list)
+    """The source directories in which no file was found at any depth, as in an unmounted volume."""
+    _top_directories: list[LocalDirectory] = field(default_factory=list)
     _owners: dict[tuple[int, int], _Owners] = field(default_factory=dict)
     _first_names: dict[tuple[int, int], str] = field(default_factory=dict)
     """In archive mode, the first name of each file with several hard links, by device and inode."""
@@ -196,10 +199,12 @@ class Listing:
         batch = Batch()
         for source in sources:
             directory = self._list_source(source, batch)
+            is_empty = directory is not None
             stack: list[tuple[LocalDirectory, Iterator[LocalDirectory]]] = []
             while directory is not None or stack:
                 if directory is not None:
                     stack.append((directory, iter(self._read_directory(directory))))
+                    is_empty = is_empty and not _has_user_files(directory)
                     batch.add(directory)
                     if batch.is_full:
                         yield batch
@@ -207,6 +212,8 @@ class Listing:
                 directory = next(stack[-1][1], None)
                 if directory is None:
                     batch.completed.append(stack.pop()[0])
+            if is_empty:
+                self.empty_sources.append(source)
         yield batch
 
     def _list_source(self, source: SourcePath, batch: Batch) -> LocalDirectory | None:
@@ -226,9 +233,11 @@ class Listing:
             if is_directory:
                 self.is_empty = False
                 filter_prefix = f"{filter_path}/" if filter_path else ""
-                return LocalDirectory(
+                directory = LocalDirectory(
                     path=path, name=name, status=status, filter_prefix=filter_prefix, extended=extended
                 )
+                self._top_directories.append(directory)
+                return directory
             if not (self.archive or stat.S_ISREG(status.st_mode) or stat.S_ISBLK(status.st_mode)):
                 self.skipped.append(SkippedEntry(path=path, reason=_UNSUPPORTED_TYPE))
                 return None
@@ -295,18 +304,14 @@ class Listing:
             listed = sorted(scan, key=lambda member: member.name)
         for member in listed:
             try:
-                if (
-                    self.served_root is not None
-                    and member.is_symlink()  # os.DirEntry
-                    and not resolve_within(self.served_root, [member.path])
-                ):
-                    raise PathRefusedError(_SYMLINK_LOOP)
+                if is_excluded is not None and is_excluded(member.name, member.is_dir()):  # os.DirEntry
+                    continue
+                if self.boundary is not None and member.is_symlink():  # os.DirEntry
+                    self.boundary.check(os.path.realpath(member.path))
                 status = member.stat()
                 is_directory = stat.S_ISDIR(status.st_mode)
-                if is_excluded is not None and is_excluded(member.name, is_directory):
-                    continue
                 if is_directory and (status.st_dev, status.st_ino) in ancestors:
-                    raise PathRefusedError(_SYMLINK_LOOP)
+                    raise PathRefusedError(SYMLINK_LOOP)
                 if not is_directory and not stat.S_ISREG(status.st_mode):
                     raise PathRefusedError(_UNSUPPORTED_TYPE)
                 yield member.name, status, b""
@@ -422,7 +427,19 @@ class Listing:
         """Return whether an entry of this name and type may be replaced, as no pattern excludes it."""
         return not self.filters.rules or not self.filters.excludes(filter_path, is_directory=is_directory)
 
+    def was_deleted(self, path: str) -> bool:
+        """Return whether a member of a source directory was deleted after it was listed. This call blocks.
+
+        If the source directory itself was removed or unmounted, its members count as unreadable instead.
+        """
+        return _is_missing(path) and any(
+            path.startswith(f"{top.path.rstrip('/')}/") and _is_still_there(top)
+            for top in self._top_directories
+        )
+
     def _skip(self, path: str, error: OSError) -> None:
+        if self.was_deleted(path):
+            return
         self.skipped.append(SkippedEntry(path=path, reason=(error.strerror or str(error)).lower()))
 
     def _entry(self, path: str, name: str, status: os.stat_result, extended: bytes = b"") -> Entry:
@@ -446,6 +463,31 @@ class Listing:
             link=os.fsencode(os.readlink(path)) if stat.S_ISLNK(status.st_mode) else b"",  # noqa: PTH115 - Path would normalize it
             extended=extended,
         )
+
+
+def _has_user_files(directory: LocalDirectory) -> bool:
+    """Return whether a directory has a member that shows that its source is not empty."""
+    if all(stat.S_ISDIR(status.st_mode) for _, status, _ in directory.members):
+        return False
+    return not any(
+        each.parent is not None and each.name.rpartition("/")[2] in IGNORED_IN_EMPTY_SOURCE
+        for each in _self_and_ancestors(directory)
+    )
+
+
+def _is_missing(path: str) -> bool:
+    try:
+        os.lstat(path)
+    except OSError as error:
+        return isinstance(error, FileNotFoundError | NotADirectoryError)
+    return False
+
+
+def _is_still_there(directory: LocalDirectory) -> bool:
+    try:
+        return os.path.samestat(Path(directory.path).stat(), directory.status)
+    except OSError:
+        return False
 
 
 def _size_of_device(path: str) -> int:
@@ -483,6 +525,8 @@ def _exists(source: SourcePath, filters: Filters) -> bool:
         return False
     except OSError:
         return True
-    return not source.filter_path or not filters.excludes(
-        source.filter_path, is_directory=stat.S_ISDIR(status.st_mode)
+    # A symlink that is skipped may have been sent as a directory before.
+    kinds = (False, True) if stat.S_ISLNK(status.st_mode) else (stat.S_ISDIR(status.st_mode),)
+    return not source.filter_path or not all(
+        filters.excludes(source.filter_path, is_directory=is_directory) for is_directory in kinds
     )

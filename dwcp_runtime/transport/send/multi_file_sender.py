@@ -20,9 +20,10 @@ from dwcp_runtime.encoding.block_digest import digest
 from dwcp_runtime.transport.bundle import LARGE_BYTES, ContentMode, Entry, substitute_name
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.lifetime import Lifetime
+from dwcp_runtime.transport.path_confinement import NamedPaths
 from dwcp_runtime.transport.progress import Progress
 from dwcp_runtime.transport.query.client import QueryClient
-from dwcp_runtime.transport.removal import RemovalPlan, Tree, is_below, member_name
+from dwcp_runtime.transport.removal import RemovalPlan, Tree, empty_source_reason, is_below, member_name
 from dwcp_runtime.transport.send.batch_prefetcher import BatchPrefetcher
 from dwcp_runtime.transport.send.bundle_sender import BundleItem, BundleSender
 from dwcp_runtime.transport.send.changes import Change
@@ -74,7 +75,8 @@ _OLD_RECEIVER: Final = "the receiver runs an older version that accepts only reg
 class MultiFileSender:
     """Sends `sources`, which are pairs of a local path and a name at the receiver. Call `run` only once.
 
-    Entries that could not be transferred are listed in `skipped`.
+    Entries that could not be transferred are listed in `skipped`. Unless the request has a boundary, only the
+    sources and their contents are read.
 
     Memory use is a few listing batches and three bundles, regardless of the number of files. In addition, the
     sender remembers files with several hard links, the entries to remove and, with `list_changes`, a few
@@ -105,12 +107,13 @@ class MultiFileSender:
         max_deletes: int | None = None,
         dial: Dial,
     ) -> None:
-        self._request = request
+        boundary = request.boundary or NamedPaths(path for path, _ in sources)
+        request = self._request = replace(request, boundary=boundary)
         self._sources = [SourcePath.from_argument(*each) for each in sources]
         self._dry_run = dry_run
         self._max_deletes = max_deletes
         filters = filters or Filters()
-        self._listing = Listing(archive=archive, filters=filters, served_root=request.served_root)
+        self._listing = Listing(archive=archive, filters=filters, boundary=boundary)
         self._lifetime = Lifetime()
         self._progress = CombinedProgress(name=request.name, peer=request.peer)
         self._bundles = BundleSender(
@@ -141,6 +144,8 @@ class MultiFileSender:
         names = [os.fsencode(each.name) for each in self._sources]
         self._colliding_names = {names[index] for group in colliding_names(names) for index in group}
         """Names that belong in `_colliding`. A directory's own entry may come in a later batch."""
+        self._deleted: list[int] = []
+        """The sizes of the listed files that were deleted before they could be read."""
         self._one_by_one = False
         """Whether files are sent separately because the receiver does not support bundles."""
 
@@ -151,7 +156,7 @@ class MultiFileSender:
 
     @property
     def files(self) -> int:
-        return self._listing.files
+        return self._listing.files - len(self._deleted)
 
     @property
     def unchanged(self) -> int:
@@ -195,12 +200,13 @@ class MultiFileSender:
         try:
             await self._send_all(self._sources)
             if self._max_deletes is not None:
-                await self._remove(self._removal.limited(self._max_deletes))
+                await self._remove(self._spare_mirrors_of_empty_sources().limited(self._max_deletes))
             await self._wait_for_bundle()
         finally:
             if self._sending is not None:
                 self._sending.cancel()
                 await asyncio.gather(self._sending, return_exceptions=True)
+        self._progress.size = self._listing.size - sum(self._deleted)
         if self._listing.is_empty and self.skipped:
             raise DwcpError(ErrorCode.IO, "nothing could be sent")
         if not self._dry_run:
@@ -308,7 +314,7 @@ class MultiFileSender:
         if self._dry_run:
             for index in await self._comparison.find_different_content(large):
                 self._bundles.record_change(large[index].entry.name, Change.CONTENT)
-        last = [] if self._dry_run else await self._send_separately(large)
+        last = [] if self._dry_run else await self._send_large_files(large)
         small = deque(
             [(each, remote_digest) for each, remote_digest in missing if each.entry.size < LARGE_BYTES]
         )
@@ -367,6 +373,22 @@ class MultiFileSender:
             if directory.name in inside and directory.local_entry:
                 ancestors = [*directory.local_entry.ancestors(), directory.local_entry]
                 self._mirrored |= {os.fsdecode(each.entry.name): each for each in ancestors}
+
+    def _spare_mirrors_of_empty_sources(self) -> RemovalPlan:
+        """Return the removal plan without what an empty source would remove, and report those sources."""
+        plan = self._removal
+        for source in self._listing.empty_sources:
+            if len((rest := plan.outside(source.name)).names) < len(plan.names):
+                self._bundles.skip(source.path, empty_source_reason(is_download=self._request.is_download))
+                plan = rest
+        return plan
+
+    def _skip_unless_deleted(self, local: LocalEntry, reason: str) -> None:
+        """Report a file that could not be read, unless it was deleted after it was listed."""
+        if self._listing.was_deleted(local.path):
+            self._deleted.append(local.entry.size)
+        else:
+            self._bundles.skip(local.path, reason)
 
     async def _remove(self, removal: RemovalPlan) -> None:
         """Remove the entries that only the receiver has, and send the entries that they were blocking."""
@@ -439,11 +461,9 @@ class MultiFileSender:
             ahead = (ahead + 1) % READ_AHEAD_FILES
             local, remote_digest = small.popleft()
             try:
-                status, content = read_small_file(
-                    local.path, follow=follow, served_root=self._request.served_root
-                )
+                status, content = read_small_file(local.path, follow=follow, boundary=self._request.boundary)
             except OSError as error:
-                self._bundles.skip(local.path, (error.strerror or str(error)).lower())
+                self._skip_unless_deleted(local, (error.strerror or str(error)).lower())
                 continue
             is_present, length = (
                 bool(remote_digest) and digest(memoryview(content)) == remote_digest,
@@ -474,6 +494,16 @@ class MultiFileSender:
                     "the file was modified at the receiver during the transfer; send it again",
                 )
         self._progress.record_sent(sum(len(content) for _, content in items))
+
+    async def _send_large_files(self, files: Sequence[LocalEntry]) -> list[LocalEntry]:
+        """Send the files that the receiver lacks, and return those that still need an entry in a bundle."""
+        # A download keeps no index of its directory, so a separate transfer would carry the whole file again.
+        present = await self._comparison.find_present(files) if self._request.is_download else []
+        names = {each.entry.name for each in present}
+        entries = await self._send_separately([each for each in files if each.entry.name not in names])
+        if self._listing.archive:
+            entries += [each.with_entry(each.entry._replace(content=ContentMode.PRESENT)) for each in present]
+        return entries
 
     async def _send_separately(self, files: Sequence[LocalEntry]) -> list[LocalEntry]:
         """Send each file as a separate transfer, and return those that still need an entry in a bundle."""
@@ -511,7 +541,7 @@ class MultiFileSender:
             )
         if (error := sender.error) is not None:
             if error.code in _PER_FILE_ERRORS:
-                self._bundles.skip(local.path, error.display_message)
+                await asyncio.to_thread(self._skip_unless_deleted, local, error.display_message)
                 return None
             raise error
         self._progress.record_sent(entry.size)

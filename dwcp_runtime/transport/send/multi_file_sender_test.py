@@ -231,7 +231,7 @@ async def test_receiver_without_bundle_support_gets_files_one_by_one(tmp_path, s
         assert contents(tmp_path / "there/there") == contents(source_tree)
 
 
-async def test_vanished_or_constantly_changing_file_is_skipped_and_others_arrive(
+async def test_constantly_changing_file_is_reported_but_a_deleted_one_is_not(
     tmp_path, ends, source_tree, monkeypatch
 ):
     read, writes = os.pread, itertools.count()
@@ -247,7 +247,6 @@ async def test_vanished_or_constantly_changing_file_is_skipped_and_others_arrive
     assert (await sender.run()).state is State.DONE
     assert {skipped.path: skipped.reason for skipped in sender.skipped} == {
         str(source_tree / "a/1.txt"): "the file was modified while it was being read",
-        str(source_tree / "a/2.txt"): "no such file or directory",
     }
     assert (tmp_path / "there/there/a/3.txt").read_bytes() == random_bytes(1003, seed=3)
 

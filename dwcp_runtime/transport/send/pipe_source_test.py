@@ -5,18 +5,19 @@ from unittest.mock import Mock
 
 import pytest
 
+from dwcp_runtime.transport.file_version import NOTHING
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.send.pipe_source import PIPE_BLOCK, PipeSource
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.sender import Sender
-from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
+from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import StoreFlags
-from tests.fakes.transfer_ends import random_bytes, receiving
+from tests.fakes.transfer_ends import random_bytes
 from tests.harness.wait import until
 
 
-def pipe_sender(ends, source, name="dump"):
+def pipe_sender(ends, source, name="dump", **options):
     request = SendRequest(
         source=lambda: source,
         name=name,
@@ -26,6 +27,7 @@ def pipe_sender(ends, source, name="dump"):
         block_size=PIPE_BLOCK,
         store_flags=StoreFlags.UNKNOWN_SIZE,
         needs=Capability.PUT,
+        **options,
     )
     return Sender(request, dial=ends.dial)
 
@@ -89,8 +91,15 @@ async def test_piped_data_that_the_receiver_has_is_sent_as_references(tmp_path, 
     assert done.elapsed < 10
 
 
-async def test_pipe_to_an_older_receiver_fails_before_a_transfer_is_opened(tmp_path):
-    async with receiving(tmp_path / "there", offer=Offer(capabilities=ALL & ~Capability.PUT)) as ends:
-        ended = await send_through_pipe(ends)
-        assert (ended.code, ends.ended) == ("version", [])
-        assert "upgrade" in ended.error
+async def test_pipe_keeps_a_file_that_appears_during_the_transfer_and_leaves_no_stage(ends):
+    read_end, write_end = os.pipe()
+    sender = pipe_sender(ends, PipeSource(read_end), source_name="-", replaces=NOTHING)
+    sending = asyncio.ensure_future(sender.run())
+    await asyncio.to_thread(os.write, write_end, bytes(PIPE_BLOCK))
+    await until(lambda: sender.progress().durable)
+    (ends.directory / "dump").write_bytes(b"complete")
+    os.close(write_end)
+    assert (await sending).code == "precondition"
+    os.close(read_end)
+    assert ends.received_files() == {"dump": b"complete"}
+    assert list(ends.directory.rglob("*.part")) == []

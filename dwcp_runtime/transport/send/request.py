@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final, Self
 
 from dwcp_runtime.transport.file_version import OLDER
+from dwcp_runtime.transport.path_confinement import Boundary
 from dwcp_runtime.transport.send.block_source import BlockSource
 from dwcp_runtime.transport.send.connections import ControlConnectionCache
 from dwcp_runtime.transport.wire.capabilities import NONE, Capability, Offer
@@ -46,10 +47,8 @@ class SendRequest:
     """Opens the source to send instead of a file. Called in a worker thread."""
     name: str
     """The name under which the receiver stores the file."""
-    served_root: Path | None = None
-    """The served directory, if any. A file that is outside it or reserved for the receiver when it is opened
-    is not read.
-    """
+    boundary: Boundary | None = None
+    """A file that is outside this boundary when it is opened is not read."""
     is_download: bool = False
     """Whether the receiver requested the file by this name. It then stores the file under a name that it
     chooses.

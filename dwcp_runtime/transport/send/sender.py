@@ -143,9 +143,7 @@ class Sender:
             return self._request.source()
         assert self._request.path is not None
         request = self._request
-        file = FileSource(
-            self._request.path, force_mounted=request.force_mounted, served_root=request.served_root
-        )
+        file = FileSource(self._request.path, force_mounted=request.force_mounted, boundary=request.boundary)
         self.status = file.status
         return file
 
@@ -260,4 +258,8 @@ class Sender:
     @property
     def _version(self) -> Version | None:
         name, status = self._request.source_name, self.status
-        return None if name is None or status is None else Version.from_stat(name, status)
+        if name is None or self._started_at is None:
+            return None
+        if self._request.source is not None:
+            return Version(name=name, modified=self._started_at, tag=self._transfer.hex())
+        return None if status is None else Version.from_stat(name, status)
