@@ -96,7 +96,6 @@ def _at_setting(file: FleetSource, region: Region, setting: tuple[str, ...], mes
 class StoreFacts:
     """What the generated manifests of a region say about its replica store."""
 
-    receives_vms: bool = False
     min_age_hours: int | None = None
     uses_default_class: bool = False
 
@@ -104,22 +103,13 @@ class StoreFacts:
 def min_age_warnings(
     sources: Iterable[FleetSource], store_of: Callable[[Region], StoreFacts]
 ) -> Iterator[Problem]:
-    """Yield warnings for replica stores that receive VMs without a minimum age, or cannot afford theirs."""
+    """Yield warnings for replica stores that receive VMs, and may not have room for their minimum age."""
     for file in sources:
-        without_age, with_full_copies = [], []
+        with_full_copies = []
         for region in file.environment.regions:
             store = store_of(region)
-            if store.receives_vms and store.min_age_hours is None:
-                without_age.append(region)
-            elif store.min_age_hours and store.uses_default_class and region.store.file_system == "xfs":
+            if store.min_age_hours and store.uses_default_class and region.store.file_system == "xfs":
                 with_full_copies.append(region)
-        if without_age:
-            message = (
-                f"recovery points in {_names(without_age)} have no minimum age, so a compromised host can "
-                "erase its recent ones. Set store.history.minAgeHours, for example to 24, or to 0 to accept "
-                "the risk. Without XFS or Btrfs, each retained recovery point is a full copy"
-            )
-            yield _at_setting(file, without_age[0], ("store", "history", "minAgeHours"), message)
         if with_full_copies:
             yield _full_copies(file, with_full_copies, store_of(with_full_copies[0]).min_age_hours or 0)
 

@@ -34,7 +34,6 @@ def store_facts(files: Mapping[str, bytes]) -> StoreFacts:
     stateful_set = load_value(_file_of(files, "StatefulSet.apps", DWCP_STORE))
     claims = mappings(stateful_set, "spec", "volumeClaimTemplates")
     return StoreFacts(
-        receives_vms=True,
         min_age_hours=number(config, "history", "minAgeHours"),
         uses_default_class=any(not text(claim, "spec", "storageClassName") for claim in claims),
     )

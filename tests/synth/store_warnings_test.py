@@ -7,7 +7,7 @@ import pytest
 from tests.in_process_cli import novacron_output
 from tests.repository import Repository
 
-NO_AGE, FULL_COPIES = "have no minimum age", "retains 1440 full copies"
+FULL_COPIES = "retains 1440 full copies"
 HOSTS = "hosts: [{name: kvm-1.example}]"
 DAY = "history: {minAgeHours: 24}"
 CLAIM = "{metadata: {name: data}, spec: {storageClassName: xfs, resources: {requests: {storage: 1Ti}}}}"
@@ -18,8 +18,7 @@ CLAIM = "{metadata: {name: data}, spec: {storageClassName: xfs, resources: {requ
     ("settings", "expected"),
     [
         ("store: {}", []),
-        (f"store: {{{HOSTS}}}", [NO_AGE]),
-        (f"store: {{{HOSTS}, history: {{minAgeHours: 0}}}}", []),
+        (f"store: {{{HOSTS}}}", []),
         (f"store: {{{HOSTS}, {DAY}}}", []),
         (f"store: {{{HOSTS}, {DAY}, fileSystem: xfs}}", [FULL_COPIES]),
         (
@@ -39,4 +38,4 @@ def test_warning_follows_the_generated_store(tmp_path, settings, expected):
     warnings = [
         warning for warning in json.loads(output)["warnings"] if warning.startswith("fleet/lab.yaml:4")
     ]
-    assert [text for text in (NO_AGE, FULL_COPIES) if text in " ".join(warnings)] == expected
+    assert [FULL_COPIES for warning in warnings if FULL_COPIES in warning] == expected

@@ -250,7 +250,7 @@ class History:
     )
     keep_daily: int | None = optional(
         "Number of daily recovery points to retain per VM. The first recovery point of each day is kept.",
-        "7 if the volume's file system supports reflinks (XFS, Btrfs), otherwise 0",
+        "7. Without reflinks (XFS, Btrfs), these count towards the host's `--keep`",
         minimum=0,
         maximum=10_000,
     )
@@ -263,7 +263,7 @@ class History:
     min_age_hours: int | None = optional(
         "Hours for which every recovery point is retained, whatever its host requests. Without reflinks "
         "(XFS, Btrfs), each of these recovery points is a full copy of the disks that changed.",
-        "0, with a warning. `novacron init` sets 24",
+        "0. `novacron init` sets 24",
         minimum=0,
         maximum=MAX_MIN_AGE_HOURS,
     )

@@ -45,7 +45,7 @@ _MIN_QUOTA_BYTES: Final = 1 << 20
 _PERIODS: Final = {"hourly": "hours", "daily": "days", "weekly": "weeks"}
 
 _KEEP_DAILY_DEFAULT_HELP: Final = (
-    f"{retention.DEFAULT_KEEP_DAILY} if the file system supports reflinks, otherwise 0"
+    f"{retention.DEFAULT_KEEP_DAILY}, which count towards --keep on a file system without reflinks"
 )
 
 
@@ -119,7 +119,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         type=int,
         metavar="N",
         help="retain every recovery point for at least N hours, regardless of the sender's --keep. Without "
-        "reflinks, each one is a full copy of the disks that changed (default: 0, with a warning)",
+        "reflinks, each one is a full copy of the disks that changed (default: 0)",
     )
     parser.add_argument(
         "--scrub-rate",

@@ -119,19 +119,25 @@ async def test_lower_keep_deletes_nothing_until_its_sync_is_complete_and_is_logg
     source.vm.failing_block = None
     await source.sync(keep=1)
     assert (len(source.points), len(events("recovery-point-expired"))) == (1, 3)
-    assert len(events("no-minimum-age")) == 1
 
 
-async def test_host_can_neither_shorten_the_minimum_age_nor_exceed_the_limit_with_it(
-    source, events, monkeypatch
-):
+async def test_sync_with_keep_1_does_not_erase_the_history_by_default(source):
+    set_policy(source.ends.directory, History())
+    for _ in range(3):
+        await source.sync()
+    first = source.points[0].name
+    await source.sync(keep=1)
+    assert first in [point.name for point in source.points[:-1]]
+
+
+async def test_host_can_neither_shorten_the_minimum_age_nor_exceed_the_limit_with_it(source, monkeypatch):
     set_policy(source.ends.directory, History(keep_daily=0, min_age_hours=1))
     monkeypatch.setattr(limits, "MAX_KEEP", 3)
     for _ in range(3):
         await source.sync(keep=1)
     with pytest.raises(DwcpError, match="3 recovery points that are younger than"):
         await source.sync(keep=1)
-    assert (len(source.points), events("no-minimum-age")) == (3, [])
+    assert len(source.points) == 3
 
 
 async def test_cost_without_reflinks_includes_the_minimum_age(source, monkeypatch):

@@ -370,7 +370,6 @@ class _RecordTarget(TargetFile):
                 for state_file in point_record.state:
                     state_files.extract_state_file(text, state_file)
                 stored = list_points(self._root, self._vm)
-                retention.warn_if_no_min_age(self._root)
                 min_age = retention.min_age(retention.effective_policy(self._root))
                 failovers = failover_state.read(vm_directory(self._root, self._vm))
                 _, diverged = failovers.after_point(read_failover_ids(point_record))

@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import errno
-import math
 import os
 import shutil
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import astuple, dataclass
-from datetime import timedelta
 from pathlib import Path
 
 import msgspec
 
 from dwcp_runtime.vms.recovery_points.history import OlderPoints
-from dwcp_runtime.vms.recovery_points.retention import effective_policy, has_reflinks, min_age
+from dwcp_runtime.vms.recovery_points.retention import (
+    effective_policy,
+    has_reflinks,
+    latest_count,
+    points_within_min_age,
+    week_points_of,
+)
 from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, select_newest
 
 
@@ -38,7 +42,7 @@ class RetentionCost:
     point_bytes: int
     """Space that the latest recovery point takes."""
     keep: int
-    """Recovery points that the sender asks for."""
+    """Latest recovery points: those that the sender asks for, less those that cover the week by default."""
     history: int
     """Additional recovery points that the store's own retention policy can keep."""
     available_bytes: int
@@ -55,7 +59,7 @@ class RetentionCost:
 
     @property
     def max_keep(self) -> int:
-        """The highest `--keep` that fits, or 0 if none does."""
+        """A `--keep` that fits under any policy with this `history`, or 0 if none does."""
         return max(0, self.available_bytes // max(1, self.point_bytes) - self.history - 1)
 
     def describe(self, size: Callable[[int], str]) -> str:
@@ -68,9 +72,7 @@ class RetentionCost:
         if self.fits:
             return cost
         lower = f"use `--keep {self.max_keep}` or lower, " if self.max_keep else ""
-        shorten = (
-            "shorten the store's minimum age or retention policy, raise `--every`, " if self.history else ""
-        )
+        shorten = "shorten the store's retention policy, " if self.history else ""
         return f"retention does not fit: {cost}; {lower}{shorten}enlarge the volume or use XFS"
 
     def encode(self) -> bytes:
@@ -109,20 +111,16 @@ def retention_cost(
     with suppress(OSError):
         if not has_reflinks(store_dir) and (latest := select_newest(points)) is not None:
             policy = effective_policy(store_dir)
-            periods = policy.keep_hourly + (policy.keep_daily or 0) + policy.keep_weekly
+            daily = week_points_of(points, policy) if policy.keep_daily is None else policy.keep_daily
+            periods = policy.keep_hourly + daily + policy.keep_weekly
             return RetentionCost(
                 point_bytes=_allocated_bytes([latest]),
-                keep=latest.record.keep,
-                history=periods + _points_within(min_age(policy), latest.record.every_seconds),
+                keep=latest_count(points, policy, keep=latest.record.keep),
+                history=periods + points_within_min_age(policy, latest.record.every_seconds),
                 available_bytes=volume_usage(store_dir).free
                 + _allocated_bytes((point for point in points if not point.diverged), older),
             )
     return None
-
-
-def _points_within(age: timedelta, every_seconds: int | None) -> int:
-    """Return how many recovery points a minimum age retains. Without an interval, assume one per day."""
-    return math.ceil(age.total_seconds() / (every_seconds or 86_400)) + 1 if age else 0
 
 
 def _allocated_bytes(points: Iterable[StoredPoint], older: OlderPoints | None = None) -> int:

@@ -55,7 +55,11 @@ def overdue_at(stored_vm: StoredVm) -> datetime | None:
     if newest.record.every_seconds is not None:
         return since + timedelta(seconds=OVERDUE_AFTER_INTERVALS * newest.record.every_seconds)
     # Older ones are thinned out by the retention policy, so their spacing says nothing about the schedule.
-    recent = [each for each in stored_vm.points if not each.diverged][-newest.record.keep :]
+    count = stored_vm.latest_count or 0
+    if count <= _MIN_GAPS:
+        # The daily recovery points still show that a schedule has stopped, but later.
+        count = newest.record.keep
+    recent = [each for each in stored_vm.points if not each.diverged][-count:]
     allowed = inferred_deadline([each.as_of for each in recent])
     return None if allowed is None else since + allowed
 

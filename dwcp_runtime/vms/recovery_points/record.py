@@ -228,6 +228,9 @@ class PointSeal:
     disks: Mapping[str, DiskSeal]
     record_sha256: str | None = None
     """The checksum of `point.json`, or None if an earlier release wrote the seal."""
+    week_points: int | None = None
+    """How many recovery points cover the VM's last week by default, or None if an earlier release wrote the
+    seal. See `retention.week_points_of`."""
 
     @property
     def arrived(self) -> datetime:

@@ -4,6 +4,9 @@ The host sets how many of the latest recovery points are retained. In addition, 
 first recovery point of each hour, day and week, for the configured number of periods, and all recovery points
 that are younger than the minimum age.
 
+By default, that is a week of daily recovery points. Without reflinks, each of them is a full copy, so they
+count towards the host's number, and take the place of its oldest ones.
+
 The periods follow the replica store's clock. A recovery point ages only by the time that the host's clock
 confirms, so a jump of either clock can postpone a deletion but cannot cause one.
 
@@ -14,7 +17,7 @@ a host that sends many could erase the earlier ones of the day. The first one ex
 from __future__ import annotations
 
 import errno
-import logging
+import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
@@ -23,30 +26,23 @@ from typing import Final, TypeAlias
 
 from charts_py.contract import path_checks
 from charts_py.contract.settings.dwcp import History
-from dwcp_runtime.process import logs
-from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.vms.recovery_points.point_times import confirmed_interval
+from dwcp_runtime.vms.recovery_points.record import Record
 from dwcp_runtime.vms.recovery_points.reflink import supports_reflinks
-from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR
+from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR, StoredPoint
 
 DEFAULT_KEEP_DAILY: Final = 7
-"""Daily recovery points to retain by default, on a file system with reflinks where each costs only its
-changes.
-"""
 
-DAILY_MARKER: Final = ".daily-by-default"
-"""An empty file that preserves that default when the directory moves to a file system without reflinks."""
+_DAILY_MARKER: Final = ".daily-by-default"
+"""Releases up to 3.7.0 wrote this file where they retained daily recovery points on top of the latest."""
 
-_log = logs.logger("points")
+_WEEK: Final = timedelta(weeks=1)
 
 _MONDAY: Final = datetime(1970, 1, 5, tzinfo=UTC)
 """The start of an hour, a day and an ISO week."""
 
 _policies: Final[dict[Path, History]] = {}
-_default_keep_daily_by_store: Final[dict[Path, int]] = {}
-"""The number of daily recovery points for each replica store that does not configure one."""
 _reflinks: Final[dict[Path, bool]] = {}
-_warned_of_no_min_age: Final[set[Path]] = set()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -68,30 +64,83 @@ _Ages: TypeAlias = dict[RetentionCandidate, timedelta]
 
 
 def select_expired(
-    candidates: Sequence[RetentionCandidate], *, keep: int, policy: History, now: datetime, idle: timedelta
+    candidates: Sequence[RetentionCandidate],
+    *,
+    keep: int,
+    policy: History,
+    now: datetime,
+    idle: timedelta,
+    week_points: int = DEFAULT_KEEP_DAILY,
 ) -> list[RetentionCandidate]:
     """Return the recovery points to delete.
 
     Args:
         candidates: The recovery points of one VM, in order of arrival.
         keep: How many of the latest ones the host asks to retain.
-        policy: The replica store's own retention policy.
+        policy: The replica store's own retention policy, as `effective_policy` returns it.
         now: The time by the replica store's clock.
         idle: The time that is known to have passed since the last arrival, whatever the clocks show.
+        week_points: How many recovery points cover the last week if `policy` has no `keep_daily`.
     """
     ages = _confirmed_ages(candidates, now, idle)
+    if policy.keep_daily is None:
+        recent = _spread_over_week(ages, keep=keep, week_points=week_points)
+    else:
+        recent = {*_latest(candidates, keep), *_first_of_each(timedelta(days=1), ages, policy.keep_daily)}
     retained = {
-        *_latest(candidates, keep),
+        *recent,
         *_within_min_age(ages, min_age(policy)),
         *_first_of_each(timedelta(hours=1), ages, policy.keep_hourly),
-        *_first_of_each(timedelta(days=1), ages, policy.keep_daily or 0),
-        *_first_of_each(timedelta(weeks=1), ages, policy.keep_weekly),
+        *_first_of_each(_WEEK, ages, policy.keep_weekly),
     }
     return [candidate for candidate in candidates if candidate not in retained]
 
 
 def min_age(policy: History) -> timedelta:
     return timedelta(hours=policy.min_age_hours or 0)
+
+
+def points_within_min_age(policy: History, every_seconds: int | None) -> int:
+    """Return how many recovery points the minimum age retains. Without an interval, assume one per day."""
+    age = min_age(policy)
+    return math.ceil(age.total_seconds() / (every_seconds or 86_400)) + 1 if age else 0
+
+
+def week_points_of(points: Sequence[StoredPoint], policy: History) -> int:
+    """Return how many recovery points cover the last week of the VM that has these `points`.
+
+    Each seal passes the number on to the next, so a host can raise it with `keep`, but never lower it. It is
+    less than seven only for a VM that an earlier release stored, whose volume may have no room for more.
+    """
+    if policy.keep_daily is not None or not points:
+        return DEFAULT_KEEP_DAILY
+    return max(max(point.sealed.week_points or 0, _spare_copies(point.record, policy)) for point in points)
+
+
+def latest_count(points: Sequence[StoredPoint], policy: History, *, keep: int) -> int:
+    """Return how many of its latest recovery points a VM retains once its history covers a week."""
+    return keep if policy.keep_daily is not None else max(1, keep - week_points_of(points, policy))
+
+
+def _spare_copies(record: Record, policy: History) -> int:
+    """Return how many of the copies that a host asks for can cover the week without taking more space."""
+    hours = math.ceil(record.keep * (record.every_seconds or 86_400) / 3600)
+    needed = max(1, points_within_min_age(policy, record.every_seconds), min(policy.keep_hourly, hours))
+    return max(0, min(record.keep - needed, DEFAULT_KEEP_DAILY))
+
+
+def _spread_over_week(ages: _Ages, *, keep: int, week_points: int) -> set[RetentionCandidate]:
+    """Return the last recovery point, those that cover the week, and then the latest up to `keep` in all."""
+    week = _first_of_each(_WEEK / week_points, ages, week_points) if week_points else ()
+    retained = set(_latest(list(ages), 1))
+    intact_count = sum(candidate.intact for candidate in retained)
+    # A wrong clock postpones the end of a period, which must not take more copies.
+    for candidates, limit in ((week, max(keep, week_points + 1)), (reversed(ages), keep)):
+        for candidate in candidates:
+            if intact_count < limit and candidate not in retained:
+                retained.add(candidate)
+                intact_count += candidate.intact
+    return retained
 
 
 def _confirmed_ages(candidates: Sequence[RetentionCandidate], now: datetime, idle: timedelta) -> _Ages:
@@ -163,30 +212,15 @@ def set_policy(store_dir: Path, policy: History) -> None:
 
 
 def effective_policy(store_dir: Path) -> History:
-    """Return the replica store's retention policy with defaults applied. Raises OSError."""
+    """Return the replica store's retention policy with defaults applied. Raises OSError.
+
+    `keep_daily` stays None where the week's recovery points count towards the host's `keep`.
+    """
     store_dir = store_dir.resolve()
     policy = _policies.get(store_dir, History())
-    return (
-        policy
-        if policy.keep_daily is not None
-        else replace(policy, keep_daily=_default_keep_daily(store_dir, policy))
-    )
-
-
-def warn_if_no_min_age(store_dir: Path) -> None:
-    """Log once that the replica store has no minimum age, unless its administrator has chosen 0."""
-    store_dir = store_dir.resolve()
-    if _policies.get(store_dir, History()).min_age_hours is None and store_dir not in _warned_of_no_min_age:
-        _warned_of_no_min_age.add(store_dir)
-        logs.event(
-            _log,
-            "no-minimum-age",
-            level=logging.WARNING,
-            folder=str(store_dir),
-            consequence="a compromised host can erase its recent recovery points. Set "
-            "`store.history.minAgeHours` in the fleet file or use `dwcp receive --min-age-hours`. "
-            "The value 0 turns off this warning",
-        )
+    if policy.keep_daily is None and _has_room_for_extra_week(store_dir):
+        return replace(policy, keep_daily=DEFAULT_KEEP_DAILY)
+    return policy
 
 
 def has_reflinks(store_dir: Path) -> bool:
@@ -196,41 +230,11 @@ def has_reflinks(store_dir: Path) -> bool:
     return _reflinks[store_dir]
 
 
-def _default_keep_daily(store_dir: Path, policy: History) -> int:
-    """Return the default number of daily recovery points, which is 0 if the directory never had reflinks.
-
-    An upgrade must not fill a volume that was sized only for the retention that its hosts ask for.
-    """
-    if store_dir not in _default_keep_daily_by_store:
-        marker = store_dir / POINTS_DIR / DAILY_MARKER
-        try:
-            if has_reflinks(store_dir) and not path_checks.exists(marker):
-                write_synced(marker, b"")
-        except OSError as error:
-            if error.errno not in (errno.ENOSPC, errno.EDQUOT):
-                raise
-            # The volume is too full even for the probe. Pruning must still work, so assume the longer policy.
-            return DEFAULT_KEEP_DAILY
-        _default_keep_daily_by_store[store_dir] = DEFAULT_KEEP_DAILY if path_checks.exists(marker) else 0
-        if path_checks.exists(marker) and not has_reflinks(store_dir):
-            logs.event(
-                _log,
-                "history-without-reflinks",
-                level=logging.WARNING,
-                folder=str(store_dir),
-                consequence=f"the directory still retains {DEFAULT_KEEP_DAILY} daily recovery points, as on "
-                "its earlier file system, but each one now takes its full size. To change that, set "
-                "`store.history.keepDaily` in the fleet file or use `dwcp receive --keep-daily`",
-            )
-        if not path_checks.exists(marker) and policy == History():
-            logs.event(
-                _log,
-                "no-history",
-                level=logging.WARNING,
-                folder=str(store_dir),
-                consequence="retention is controlled only by the sending hosts, so a compromised host can "
-                "erase its recovery points. To prevent that, set `store.history.keepDaily` in "
-                "the fleet file or use `dwcp receive --keep-daily`. Check the capacity first: "
-                "on this file system, each recovery point takes its full size",
-            )
-    return _default_keep_daily_by_store[store_dir]
+def _has_room_for_extra_week(store_dir: Path) -> bool:
+    try:
+        return has_reflinks(store_dir) or path_checks.exists(store_dir / POINTS_DIR / _DAILY_MARKER)
+    except OSError as error:
+        if error.errno not in (errno.ENOSPC, errno.EDQUOT):
+            raise
+        # The volume is too full even for the probe. Pruning must still work, so assume the longer policy.
+        return True

@@ -28,9 +28,11 @@ def parse_time(text):
     return MONDAY + timedelta(days=day, hours=hour)
 
 
-def retained(notation, *, keep=1, policy=NO_POLICY):
+def retained(notation, *, keep=1, policy=NO_POLICY, **options):
     candidates = list(parse_candidates(notation))
-    expired = select_expired(candidates, keep=keep, policy=policy, now=candidates[-1].at, idle=timedelta())
+    expired = select_expired(
+        candidates, keep=keep, policy=policy, now=candidates[-1].at, idle=timedelta(), **options
+    )
     return " ".join(each.name for each in candidates if each not in expired)
 
 
@@ -98,6 +100,50 @@ def retained(notation, *, keep=1, policy=NO_POLICY):
 )
 def test_retention_policy_retains_the_expected_recovery_points(case, arrived, options, expected):
     assert retained(arrived, **options) == expected, case
+
+
+WEEK = "0/1 1/1 2/1 3/1 4/1 5/1 6/1"
+
+
+@pytest.mark.parametrize(
+    ("case", "arrived", "options", "expected"),
+    [
+        ("keep=1 leaves the first of the day", "0/1 0/2 0/3 0/4", {}, "0/1 0/4"),
+        ("a burst displaces no day", f"{WEEK} 6/2 6/2.1 6/2.2 6/2.3", {}, f"{WEEK} 6/2.3"),
+        ("the days count towards keep", f"{WEEK} 6/2 6/3 6/4 6/5", {"keep": 9}, f"{WEEK} 6/4 6/5"),
+        ("a long interval retains all of keep", f"{WEEK} 7/1 8/1 9/1", {"keep": 10}, f"{WEEK} 7/1 8/1 9/1"),
+        ("a long silence costs one day", f"{WEEK} 90/1 90/2", {}, f"{WEEK[4:]} 90/1 90/2"),
+        ("a future date is no new day", f"{WEEK} 6/2~50/1 6/3~99/1", {}, f"{WEEK} 6/3~99/1"),
+        ("a past date is no new day", f"{WEEK} 6/2~-50/1 6/3~-99/1", {}, f"{WEEK} 6/3~-99/1"),
+        ("fewer copies have longer periods", f"{WEEK} 6/2", {"keep": 3, "week_points": 2}, "0/1 4/1 6/2"),
+        ("one copy has no history", WEEK, {"week_points": 0}, "6/1"),
+        ("damaged points are no substitute", "0/1! 0/2 0/3 0/4 0/5!", {}, "0/1! 0/2 0/4 0/5!"),
+    ],
+)
+def test_default_without_reflinks_spreads_the_copies_over_the_week(case, arrived, options, expected):
+    assert retained(arrived, policy=History(), **options) == expected, case
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_default_without_reflinks_covers_the_week_with_the_hosts_number_of_copies(seed):
+    random = Random(seed)
+    week_points = random.choice([1, 2, 3, 7, 7, 7])
+    now, stored, first_of_period = MONDAY, [], {}
+    for _ in range(40):
+        now += timedelta(minutes=random.choice([1, 60, 600, 1500, 20_000]))
+        host_error = timedelta(days=random.choice([0, 0, 0, -400, -3, 400]))
+        for _ in range(random.choice([1, 1, 12])):
+            now += timedelta(seconds=1)
+            point = RetentionCandidate(name=str(now), at=now, instant=now + host_error)
+            first_of_period.setdefault((now - MONDAY) * week_points // timedelta(weeks=1), point)
+            keep = random.choice([1, 1, 2, 24])
+            stored.append(point)
+            expired = select_expired(
+                stored, keep=keep, policy=History(), now=now, idle=timedelta(), week_points=week_points
+            )
+            stored = [each for each in stored if each not in expired]
+            assert {point, *list(first_of_period.values())[-week_points:]} <= set(stored)
+            assert len(stored) <= max(keep, week_points + 1)
 
 
 @pytest.mark.parametrize("jumped", ["365/3.5~0/3.5", "1/3.5~0/3.5", "-365/3.5~0/3.5", "0/3.5~365/3.5"])

@@ -33,7 +33,12 @@ from dwcp_runtime.vms.recovery_points.record import (
     Record,
     read_file_state,
 )
-from dwcp_runtime.vms.recovery_points.retention import RetentionCandidate, effective_policy, select_expired
+from dwcp_runtime.vms.recovery_points.retention import (
+    RetentionCandidate,
+    effective_policy,
+    select_expired,
+    week_points_of,
+)
 from dwcp_runtime.vms.recovery_points.store_layout import (
     DIVERGED_DIR,
     NEXT_DIR,
@@ -124,11 +129,8 @@ def prune(
         for path in directory.glob(f"{_REMOVED_PREFIX}*"):
             shutil.rmtree(path, ignore_errors=True)
     by_side = separately or diverged or failover_state.read(vm_dir).lineage.apart
-    by_name = {
-        point.path.name: point
-        for point in list_points(store_dir, vm)
-        if not by_side or point.diverged == diverged
-    }
+    stored = list_points(store_dir, vm)
+    by_name = {point.path.name: point for point in stored if not by_side or point.diverged == diverged}
     candidates = [
         RetentionCandidate(
             name=name, at=point.sealed.arrived, instant=point.record.instant, intact=not point.damage()
@@ -138,7 +140,12 @@ def prune(
     policy = effective_policy(store_dir)
     idle = timedelta(seconds=time.monotonic() - _last_commit.get(vm_dir, _PROCESS_STARTED))
     for expired in select_expired(
-        candidates, keep=keep, policy=policy, now=now or datetime.now(UTC), idle=idle
+        candidates,
+        keep=keep,
+        policy=policy,
+        now=now or datetime.now(UTC),
+        idle=idle,
+        week_points=week_points_of(stored, policy),
     ):
         path = by_name[expired.name].path
         # A download may have begun while the previous recovery point was being deleted.
@@ -283,9 +290,15 @@ def _commit(store_dir: Path, vm: str, record: Record, now: datetime, started: da
     disks = {name: DiskSeal(**asdict(state)) for name, state in states.items() if state is not None}
     checksum = records.record_checksum((vm_dir / NEXT_DIR / RECORD_FILE).read_bytes())
     with lock_store(store_dir):
-        at = next_arrival_time(now, next(reversed(list_points(store_dir, vm)), None))
+        stored = list_points(store_dir, vm)
+        at = next_arrival_time(now, next(reversed(stored), None))
         sealed = PointSeal(
-            at=at, clock=None if at == now else now, started=started, disks=disks, record_sha256=checksum
+            at=at,
+            clock=None if at == now else now,
+            started=started,
+            disks=disks,
+            record_sha256=checksum,
+            week_points=week_points_of(stored, effective_policy(store_dir)),
         )
         write_synced(vm_dir / NEXT_DIR / SEAL_FILE, sealed.write())
         lineage, diverged = failover_state.read(vm_dir).after_point(read_failover_ids(record))

@@ -1,5 +1,4 @@
 import os
-import shutil
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -17,7 +16,7 @@ from dwcp_runtime.vms.recovery_points.store_layout import (
     vm_directory,
 )
 from dwcp_runtime.vms.recovery_points.stored_vms import commit_failover, undo_failover
-from tests.fakes.point_store import FIRST, PointStore
+from tests.fakes.point_store import FIRST
 
 
 def names(store, vm="web-1"):
@@ -157,36 +156,6 @@ def test_retention_follows_the_corrected_time_after_the_store_clock_was_ahead(st
     seal_at(store, 1, ahead, keep=1, instant=FIRST + timedelta(hours=1))
     sealed = [seal_at(store, day, FIRST + timedelta(days=day), keep=1) for day in (1, 2, 3, 4)]
     assert [point.path for point in list_points(store.directory, "web-1")] == sealed[1:]
-
-
-@pytest.mark.parametrize(("keep_daily", "expected_count"), [(None, 5), (0, 1)])
-def test_directory_that_moves_to_a_file_system_without_reflinks_keeps_its_daily_default(
-    tmp_path, monkeypatch, caplog, keep_daily, expected_count
-):
-    monkeypatch.setattr(retention, "supports_reflinks", lambda directory: directory.parent.name == "xfs")
-    old, new = PointStore(tmp_path / "xfs"), PointStore(tmp_path / "ext4")
-    retention.set_policy(old.directory, History())
-    for day in range(4):
-        seal_at(old, day, FIRST + timedelta(days=day), keep=1)
-    shutil.copytree(old.directory, new.directory)
-    retention.set_policy(new.directory, History(keep_daily=keep_daily))
-    seal_at(new, 4, FIRST + timedelta(days=4), keep=1)
-    assert len(list_points(new.directory, "web-1")) == expected_count
-    assert ("history-without-reflinks" in caplog.messages) == (keep_daily is None)
-
-
-@pytest.mark.parametrize(("has_reflinks", "days"), [(True, 7), (False, 0)])
-def test_default_retention_keeps_daily_points_only_with_reflinks(
-    store, monkeypatch, caplog, has_reflinks, days
-):
-    monkeypatch.setattr(retention, "supports_reflinks", lambda directory: has_reflinks)
-    retention.set_policy(store.directory, History())
-    for day in range(9):
-        for number in range(2):
-            seal_at(store, 2 * day + number, FIRST + timedelta(days=day), keep=1)
-    assert len(list_points(store.directory, "web-1")) == days + 1
-    # The warning is logged once, however many recovery points arrive.
-    assert [record.message for record in caplog.records] == ["no-history"] * (not has_reflinks)
 
 
 def test_explicitly_disabled_retention_policy_logs_no_warning(store, caplog):

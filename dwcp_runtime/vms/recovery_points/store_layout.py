@@ -2,7 +2,7 @@
 
     STORE_DIR/recovery-points/
       .lock                         held while a recovery point is committed
-      .daily-by-default             the store has been on a file system with reflinks; see `retention`
+      .daily-by-default             an earlier release stored VMs here with reflinks; see `retention`
       .drill.json                   the result of the last drill of all VMs; see `drill_result`
       .pending/                     the VMs of which no data has arrived yet; see `pending_vms`
       web-1/                        one VM, named by its percent-encoded handle

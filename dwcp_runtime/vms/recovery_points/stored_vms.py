@@ -16,6 +16,7 @@ from dwcp_runtime.vms.recovery_points import (
     failover_state,
     history,
     pending_vms,
+    retention,
     scrub_state,
     vm_metadata,
 )
@@ -67,6 +68,8 @@ class StoredVm:
     scrub: ScrubState = field(default_factory=ScrubState)
     failed_attempt: FailedAttempt | None = None
     """The last one, even if recovery points followed it."""
+    latest_count: int | None = None
+    """How many consecutive recovery points the retention leaves, or None if that is unknown."""
 
     def verified_at(self, now: datetime) -> datetime | None:
         """Return the time since which all data in the undamaged recovery points has been verified."""
@@ -146,7 +149,17 @@ def _load(store_dir: Path, vm: str, read_history: Callable[[Path, str], History]
                 lineage=state.lineage,
                 scrub=scrub_state.read(vm_dir),
                 failed_attempt=failed_attempt.read(vm_dir),
+                latest_count=_latest_count(store_dir, stored.points),
             )
+    return None
+
+
+def _latest_count(store_dir: Path, points: Sequence[StoredPoint]) -> int | None:
+    # The policy depends on a probe of the file system, which fails on a read-only volume.
+    with suppress(OSError):
+        if (newest := select_newest(points)) is not None:
+            policy = retention.effective_policy(store_dir)
+            return retention.latest_count(points, policy, keep=newest.record.keep)
     return None
 
 
