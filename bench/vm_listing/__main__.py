@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import secrets
 import sys
 import time
 import urllib.error
@@ -70,12 +71,15 @@ class _Store:
         self._data = data
         self._latest = {vm: max(vm_directory(data, vm).glob("*Z")).name for vm in list_handles(data)}
         self._admin = f"127.0.0.1:{worker.port()}"
+        self._token = secrets.token_hex(32)
 
     def start(self) -> Process:
         config = self._supervisor.directory / "region.yaml"
         config.write_text("environment: lab\nregion: b\n")
+        token_file = self._supervisor.directory / "token"
+        token_file.write_text(self._token)
         command: list[str | Path] = [sys.executable, "-m", RUNTIME, "network", "--insecure"]
-        command += ["--config", config, "--data", self._data]
+        command += ["--config", config, "--data", self._data, "--token-file", token_file]
         command += ["--listen", f"127.0.0.1:{worker.port()}", "--admin", self._admin]
         process = self._supervisor.start("store", command, environment={"PYTHONPATH": str(self._source)})
         self._supervisor.wait_ready(process, self._is_ready)
@@ -89,7 +93,9 @@ class _Store:
         return True
 
     def _get(self, path: str) -> bytes:
-        with _OPENER.open(f"http://{self._admin}{path}", timeout=_DEADLINE_SECONDS) as response:
+        headers = {"Authorization": f"Bearer {self._token}"}
+        request = urllib.request.Request(f"http://{self._admin}{path}", headers=headers)
+        with _OPENER.open(request, timeout=_DEADLINE_SECONDS) as response:
             return bytes(response.read())
 
     def vms(self, path: str) -> list[dict[str, Any]]:

@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
 from enum import StrEnum
+from functools import partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final
@@ -142,7 +143,7 @@ class AdminServer:
             transfers=lambda: (entry.progress for entry in self._transfers.entries()),
             peers=peers,
             recovery_settings=recovery,
-            authorize=self._authorize,
+            authorize=partial(self._authorize, needs_token=True),
             read_body=self._read_body,
         )
         app.add_routes(
@@ -207,13 +208,14 @@ class AdminServer:
                 f"send the complete body within {BODY_TIMEOUT_SECONDS:g} s",
             ) from None
 
-    def _authorize(self, request: web.Request) -> None:
+    def _authorize(self, request: web.Request, *, needs_token: bool = False) -> None:
         headers = request.headers
         try:
             self._access().check(
                 remote=request.remote,
                 authorization=headers.get("Authorization"),
                 origin=headers.get("Origin"),
+                needs_token=needs_token,
             )
         except HttpError as error:
             _log_refusal(request, str(error))

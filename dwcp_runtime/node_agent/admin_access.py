@@ -9,6 +9,8 @@ region, which only the API should do, and network policies do not apply on the h
   traffic from 127.0.0.6, so that address does not count as loopback.
 - On the host network, every process on the node can use loopback, so without a token file all such requests
   are denied.
+- Recovery points hold the disks of other computers, so being a local user is never enough. Without a token
+  file, requests that read or change them are denied.
 - With a token file, a request is allowed if and only if it presents the token as `Authorization: Bearer`,
   from any address.
 
@@ -42,10 +44,13 @@ class AccessPolicy:
     """The bearer token that a request must present, or None without a token file."""
     host_network: bool = False
 
-    def check(self, *, remote: str | None, authorization: str | None, origin: str | None) -> None:
+    def check(
+        self, *, remote: str | None, authorization: str | None, origin: str | None, needs_token: bool = False
+    ) -> None:
         """Raise HttpError unless the request may make changes.
 
-        `remote` is the client's address. The other arguments are the request headers of the same names.
+        `remote` is the client's address. `authorization` and `origin` are the request's headers. With
+        `needs_token`, a local client is not trusted.
         """
         if origin is not None:
             raise HttpError(
@@ -64,6 +69,12 @@ class AccessPolicy:
                     "Authorization: Bearer TOKEN, where TOKEN is the content of the agent's token file",
                     headers={"WWW-Authenticate": "Bearer"},
                 )
+        elif needs_token:
+            raise HttpError(
+                HTTPStatus.FORBIDDEN,
+                "recovery points require a token, but this replica store has none",
+                "start the replica store with --token-file FILE, and the API with --store-token FILE",
+            )
         elif self.host_network:
             raise HttpError(
                 HTTPStatus.FORBIDDEN,

@@ -1,6 +1,6 @@
 """Admin API routes for VM recovery points, failover records, the boot order and drill results.
 
-Reading a VM's content (its definition and disks) requires the same authorization as making changes.
+Reading a VM's content (its definition and disks) requires the agent's token, as every change does.
 """
 
 from __future__ import annotations

@@ -1,5 +1,6 @@
 import asyncio
 import json
+from contextlib import asynccontextmanager
 from urllib.parse import quote
 from uuid import UUID
 
@@ -12,8 +13,19 @@ from dwcp_runtime.transport.query.sync_report import SyncReport
 from dwcp_runtime.vms.recovery_points import failed_attempt, store_layout
 from dwcp_runtime.vms.recovery_points.identity import owner_of
 from dwcp_runtime.vms.recovery_points.store_layout import RECORD_FILE, list_handles
+from tests.fakes.agent_admin import running_admin
 
 POINT = "20261222T062537.123Z"
+TOKEN = "0123456789abcdef"
+
+
+@pytest.fixture
+@asynccontextmanager
+async def server(tmp_path):
+    async with running_admin(tmp_path) as harness:
+        harness.access = AccessPolicy(token=TOKEN)
+        harness.client.headers["Authorization"] = f"Bearer {TOKEN}"
+        yield harness
 
 
 def set_incoming(server, name, **fields):
@@ -57,7 +69,7 @@ async def test_download_slot_is_freed_when_client_disconnects_or_stalls(
     store.seal(disks={"vda": b"x" * (96 << 20)})
     path = f"/points/web-1/{POINT}/vda"
     reader, writer = await asyncio.open_connection("127.0.0.1", server.admin.port)
-    writer.write(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+    writer.write(f"GET {path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {TOKEN}\r\n\r\n".encode())
     assert b"200 OK" in await reader.readline()
     if disconnects:
         status, response = await server.request("GET", path)
@@ -84,17 +96,21 @@ async def test_vm_state_files_are_served_only_by_name_and_not_in_the_record(serv
     assert (status, "is damaged" in response["error"]) == (409, True)
 
 
-async def test_vm_content_requires_authorization(server, store):
+@pytest.mark.parametrize(("token", "refusal"), [(TOKEN, 401), (None, 403)])
+async def test_local_client_without_the_token_can_only_list_vms(server, store, token, refusal):
     store.seal()
-    server.access = AccessPolicy(token="0123456789abcdef")
-    assert (await server.request("GET", "/points/web-1"))[0] == 200
-    for path in ("", "/vda", "/vda/sha256", "/tpm.state"):
-        assert (await server.request("GET", f"/points/web-1/{POINT}{path}"))[0] == 401
-    assert (await server.request("DELETE", "/points/web-1"))[0] == 401
-    assert (await server.request("POST", "/points/web-1/takeover", json={"by": "me"}))[0] == 401
-    bearer = {"Authorization": "Bearer 0123456789abcdef"}
-    status, response = await server.request("GET", f"/points/web-1/{POINT}", headers=bearer)
-    assert (status, response["record"]["definition"]) == (200, "[]")
+    server.access = AccessPolicy(token=token)
+    del server.client.headers["Authorization"]
+    statuses = {}
+    for route in server.admin.application.router.routes():
+        if route.resource.canonical.startswith(("/points", "/recovery")) and route.method != "HEAD":
+            path = route.resource.canonical.format(vm="web-1", point=POINT, disk="vda")
+            statuses[route.method, path] = (await server.request(route.method, path))[0]
+    assert ("GET", f"/points/web-1/{POINT}/vda") in statuses
+    assert {request: status for request, status in statuses.items() if status != refusal} == {
+        ("GET", "/points"): 200,
+        ("GET", "/points/web-1"): 200,
+    }
 
 
 async def test_retention_keeps_recovery_point_that_is_being_downloaded(server, store):

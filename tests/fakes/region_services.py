@@ -28,6 +28,9 @@ from tests.worker import port
 
 DEFAULT_RECOVERY = Recovery()
 
+STORE_TOKEN_FILE = Path(__file__).with_name("store_token.txt")
+STORE_TOKEN = STORE_TOKEN_FILE.read_text().strip()
+
 
 @asynccontextmanager
 async def member(status: ClusterStatus) -> AsyncIterator[int]:
@@ -46,13 +49,13 @@ async def node_agent(
     *names: str,
     host: str = "127.0.0.1",
     number: int = 0,
-    token: str | None = None,
+    token: str | None = STORE_TOKEN,
     engine: FakeEngine | None = None,
     recovery: Recovery = DEFAULT_RECOVERY,
 ) -> AsyncIterator[int]:
     """Serve the admin API of an agent that is sending the files `names` to lab-2, and yield its port.
 
-    The agent accepts changes from localhost, or with `token`.
+    The agent accepts changes with `token`, or from localhost if that is None.
     """
     engine = engine or FakeEngine()
     transfers = TransferManager(engine, RequestStore(directory))

@@ -30,7 +30,7 @@ from dwcp_runtime.process.clocks import Clocks
 from dwcp_runtime.process.options import Address
 from tests.fakes.consensus_api import serving
 from tests.fakes.real_etcd import Etcd
-from tests.fakes.region_services import node_agent
+from tests.fakes.region_services import STORE_TOKEN_FILE, node_agent
 from tests.fakes.transfer_engine import FakeEngine
 from tests.worker import port
 
@@ -102,7 +102,7 @@ class ApiHarness:
 @asynccontextmanager
 async def running_api(
     store: int | None = None,
-    store_token: Path = NOWHERE,
+    store_token: Path = STORE_TOKEN_FILE,
     *,
     store_seconds: float = 20.0,
     member: int | None = None,

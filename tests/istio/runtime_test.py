@@ -142,7 +142,7 @@ def test_slow_downloads_with_connection_close_are_complete_although_the_api_pod_
         return [name for name in images if downloads[name].result() != images[name]]
 
     async def incomplete_downloads():
-        async with node_agent(tmp_path) as store_port:
+        async with node_agent(tmp_path, token=None) as store_port:
             start_envoy(supervisor, OUTBOUND_PORT, store_port)
             return await asyncio.to_thread(download_during_termination)
 

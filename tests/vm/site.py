@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import secrets
 import subprocess
 import sys
 import urllib.request
@@ -68,6 +69,8 @@ class Region:
         self.token: str = json.loads(result.stdout)["token"]
         token_file = self.directory.with_suffix(".token")
         token_file.write_text(f"{self.token}\n")
+        self._store_token = self.directory.with_suffix(".store-token")
+        self._store_token.write_text(secrets.token_hex(32))
         self.start_store()
         self.start_api()
         self.options = ("--api", self.url, "--token-file", str(token_file))
@@ -82,7 +85,14 @@ class Region:
         self.store = self.supervisor.start_runtime(
             f"{self.name}-store",
             *("network", "--config", self._configuration, "--insecure", "--data", self.directory),
-            *("--listen", f"127.0.0.1:{self.port}", "--admin", self._admin),
+            *(
+                "--listen",
+                f"127.0.0.1:{self.port}",
+                "--admin",
+                self._admin,
+                "--token-file",
+                self._store_token,
+            ),
         )
         self.supervisor.wait_ready(self.store, lambda: responds_ok(f"http://{self._admin}/ready"))
 
@@ -92,6 +102,7 @@ class Region:
             f"{self.name}-api",
             *("api", "--listen", self._http, "--metrics", self._metrics, "--tokens", self._tokens),
             *("--agents", self._admin, "--store", self._admin, "--consensus", self._admin),
+            *("--store-token", self._store_token),
         )
         self.supervisor.wait_ready(self.api, lambda: responds_ok(f"{self.url}/ready"))
 

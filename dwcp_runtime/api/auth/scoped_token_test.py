@@ -12,7 +12,7 @@ from dwcp_runtime.api.auth.scoped_token import (
 )
 from dwcp_runtime.api.auth.tokens import Caller, Role, issue_token, parse_record
 from tests.fakes.point_store import PointStore
-from tests.fakes.region_services import node_agent
+from tests.fakes.region_services import STORE_TOKEN_FILE, node_agent
 from tests.fakes.regional_api import ADMIN, running_api
 
 NOW = datetime(2026, 12, 22, 7, tzinfo=UTC)
@@ -88,7 +88,7 @@ async def test_scoped_token_is_accepted_by_every_server_of_the_region(tmp_path):
     token.write_text("0123456789abcdef")
     store.seal(definition='["qemu-system-x86_64", "-hda", "/x"]', disks={"vda": b"data"})
     async with (
-        node_agent(tmp_path) as port,
+        node_agent(tmp_path, token=token.read_text()) as port,
         running_api(port, token) as issuer,
         running_api(port, token) as other,
     ):
@@ -135,7 +135,11 @@ async def test_script_replaces_a_failover_from_another_point_only_if_it_was_issu
     await api.request(path, "POST", ADMIN.token, {"point": OTHER, "start": "a" * 32})
     issued = datetime.now(UTC) + timedelta(seconds=issued_seconds_later)
     token = issue(
-        load_signing_key(None), Caller(name="ann", record=api.known["ann"]), "web-1", POINT, issued
+        load_signing_key(STORE_TOKEN_FILE),
+        Caller(name="ann", record=api.known["ann"]),
+        "web-1",
+        POINT,
+        issued,
     ).token
     assert (await api.request(path, "POST", token, {"point": POINT, "start": "b" * 32}))[0] == status
     assert (await api.request("/v1/vms/web-1"))[2]["takeover"]["point"] == point

@@ -7,11 +7,13 @@ import subprocess
 
 import pytest
 
+from charts_py.contract.settings.dwcp import History
 from dwcp_runtime.encoding.pages import PAGE
 from dwcp_runtime.transport.receive import fragmentation, staging
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.recovery_points import reflink
+from dwcp_runtime.vms.recovery_points.retention import set_policy
 from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point, list_points
 from tests.fakes.transfer_ends import receiving
 from tests.fakes.vm import FakeVm, make_protector, sync_and_verify
@@ -59,6 +61,7 @@ async def test_unchanged_disk_is_hard_linked_and_later_changes_leave_it_intact(e
 
 @pytest.mark.usefixtures("without_reflinks")
 async def test_hard_linked_disk_survives_retention_of_its_original(ends, tmp_path):
+    set_policy(ends.directory, History(keep_daily=0))
     vm = FakeVm(vda=MIN_BLOCK)
     for _ in range(2):
         await sync_and_verify(vm, ends, tmp_path, keep=1)

@@ -39,7 +39,7 @@ async def test_clone_is_stored_separately_and_noted(ends, hypervisor, clone_host
     for _ in range(2):
         await send("prod", hypervisor, "kvm-1")
         await send("test", hypervisor, clone_host, keep=1)
-    assert names(ends) == {"prod": ["prod", "prod"], "test": ["test"]}
+    assert names(ends) == {"prod": ["prod", "prod"], "test": ["test", "test"]}
     note = explain_duplicate("prod", vm_metadata.read_all(ends.directory), lambda _: GROUP)
     assert note.startswith("'test' has the same UUID")
 
