@@ -171,7 +171,7 @@ class LiveApplication(ArgoApplication):
 
         is_current = text(operation, "syncResult", "revision") == self.compared
         has_hooks = self.annotation(labels.HAS_HOOKS)
-        if phase in ("Failed", "Error") and (is_current or has_hooks):
+        if phase not in ("", "Succeeded") and (is_current or has_hooks):
             return self.waiting(f"the sync failed: {_operation_message(operation)}", started)
         state = self.status("sync", "status")
         if state != "Synced":

@@ -59,7 +59,7 @@ def find_runs(target: Target, application: LiveApplication, evidence: Evidence) 
             synced=finished[0].finished if finished else None,
             ended=following.started if following else f"{evidence.now:%Y-%m-%dT%H:%M:%SZ}",
         )
-        has_all_events = "" < events.oldest_time(evidence.events) <= run.started
+        has_all_events = "" < events.sync_starts_known_since(evidence.events) <= run.started
         if following and not has_all_events:
             run = replace(run, may_have_ended_earlier=_skips_a_release(git, commit, following.commit))
         runs.append(_with_promotion(_with_objections(run, target, evidence), target, evidence))

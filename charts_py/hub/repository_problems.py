@@ -13,6 +13,15 @@ from charts_py.hub.commits import COMMIT
 
 SOURCE_ERROR: Final = "Failed to load target state: "
 
+_CLUSTER_ERRORS: Final = (
+    "Failed to load live state",
+    "Failed to check if live resource",
+    "Failed to compare desired state",
+    "Failed to normalize target state",
+    "error setting app health",
+)
+"""The comparison errors that do not concern the source. Any other error may mean that it was not read."""
+
 _ADVICE: Final = {
     "app path does not exist": (
         "{revision} has no directory {path}. Push or merge the generated manifests to {revision}, or correct "
@@ -88,8 +97,9 @@ def _comparison_error(application: Manifest) -> str:
         if condition.get("type") in ("InvalidSpecError", "UnknownError"):
             return text(condition, "message")
     for condition in conditions:
-        if condition.get("type") == "ComparisonError" and SOURCE_ERROR in text(condition, "message"):
-            return " ".join(text(condition, "message").removeprefix(SOURCE_ERROR).split()).removesuffix(":")
+        message = text(condition, "message")
+        if condition.get("type") == "ComparisonError" and not message.startswith(_CLUSTER_ERRORS):
+            return " ".join(message.removeprefix(SOURCE_ERROR).split()).removesuffix(":")
 
     source = mapping(application, "spec", "source")
     compared = mapping(application, "status", "sync", "comparedTo", "source")

@@ -34,6 +34,10 @@ def test_failed_sync_or_diff_is_not_a_repository_problem():
     assert problem(SyncError="denied", ComparisonError="Failed to compare desired state") is None
 
 
+def test_comparison_error_with_unknown_wording_is_not_a_success():
+    assert problem(ComparisonError="The source is unreadable").description.endswith("source is unreadable")
+
+
 def test_skipped_comparison_is_not_a_success():
     assert "not permitted" in problem(InvalidSpecError="repo is not permitted").description
     assert "no commit" in problem(revision="main").description

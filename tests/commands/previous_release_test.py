@@ -1,6 +1,7 @@
 """`override --previous` on histories in which the test knows which releases worked."""
 
 import random
+import re
 
 import pytest
 
@@ -44,6 +45,26 @@ def test_failed_fix_returns_to_the_release_before_the_failed_one(history):
 
     history.wait(hours=2)
     assert candidates(history) == [GOOD + 1, GOOD, OLD]
+
+
+@pytest.mark.parametrize("suffix", [r" \(Caused by .*", "$^"], ids=["Argo CD 3.5", "Argo CD 3.6"])
+def test_release_that_failed_before_a_healthy_one_is_skipped(history, suffix):
+    history.reword = lambda message: re.sub(suffix, "", message)
+    history.release(NEVER_READY)
+    history.release(WORKS)
+    assert history.version_of[choose(history).commit] == GOOD
+
+
+@pytest.mark.parametrize(
+    ("failure", "unreadable"),
+    [(NEVER_READY, ".*Caused by.*"), (NEVER_READY, "Updated health"), (STUCK, "Initiated")],
+)
+def test_unreadable_events_never_make_a_failed_release_count_as_healthy(history, failure, unreadable):
+    history.reword = lambda message: re.sub(unreadable, "Reworded", message)
+    failed = history.release(NEVER_READY)
+    history.release(failure)
+    history.release(WORKS)
+    assert {failed, GOOD} <= set(candidates(history))
 
 
 def test_revert_behind_a_stuck_sync_is_not_taken_for_the_bad_release(history):

@@ -53,6 +53,8 @@ class ReleaseHistory:
         self.behaviors = []
         """The behavior of each version."""
         self.version_of = {}
+        self.reword = lambda message: message
+        """Changes the message of each later event, as another version of Argo CD could."""
         git(root, "init", "--quiet")
         file = f"argocd/{rollout.directory('lab', 'core')}/{rollout.FILE}"
         self._write(file, rollout.to_jsonnet([_application(name) for name in _REGIONS]))
@@ -104,7 +106,7 @@ class ReleaseHistory:
     def _sync(self, region, commit):
         version, started = self.version_of[commit], _format(self.now)
         region.versions.append(version)
-        self._event(region, f"Initiated automated sync to '{commit}'")
+        self._event(region, "OperationStarted", f"Initiated automated sync to '{commit}'")
         operation = {"phase": "Running", "startedAt": started, "syncResult": {"revision": commit}}
         region.status["operationState"] = operation
         self._set_health(region, "Progressing")
@@ -120,12 +122,20 @@ class ReleaseHistory:
         self._set_health(region, "Degraded" if self.behaviors[version] == NEVER_READY else "Healthy")
 
     def _set_health(self, region, status):
-        self._event(region, f"Updated health status: {region.status['health']['status']} -> {status}")
+        change = f"{region.status['health']['status']} -> {status}"
+        cause = "" if status == "Healthy" else " (Caused by apps/Deployment:shop/web)"
+        self._event(region, "ResourceUpdated", f"Updated health status: {change}{cause}")
         region.status["health"] = {"status": status, "lastTransitionTime": _format(self.now)}
 
-    def _event(self, region, message):
-        metadata = {"name": f"event.{len(region.events):04}"}
-        region.events.append({"metadata": metadata, "firstTimestamp": _format(self.now), "message": message})
+    def _event(self, region, reason, message):
+        event = {
+            "metadata": {"name": f"event.{len(region.events):04}"},
+            "firstTimestamp": _format(self.now),
+            "source": {"component": "argocd-application-controller"},
+            "reason": reason,
+            "message": self.reword(message),
+        }
+        region.events.append(event)
 
     def _write(self, path, content):
         (self.root / path).parent.mkdir(parents=True, exist_ok=True)

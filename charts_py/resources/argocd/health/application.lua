@@ -131,7 +131,7 @@ end
 if obj.operation ~= nil or operation.phase == "Terminating" then
   return report("Progressing", "starting a sync")
 end
-local has_failed = operation.phase == "Failed" or operation.phase == "Error"
+local has_failed = operation.phase ~= nil and operation.phase ~= "Succeeded"
 if has_failed and is_current then
   return report("Degraded", failure())
 end
