@@ -35,7 +35,7 @@ spec:
   - name: cached-a-failure
     expression: oldObject.?status.?conditions.orValue([]).exists(each, each.type == 'ComparisonError' && !each.message.startsWith('Failed to load live state'))
   validations:
-  - expression: oldObject.status.sync.?revision != object.status.sync.?revision || oldObject.status.sync.?comparedTo != object.status.sync.?comparedTo || (oldObject.metadata.?annotations[?'argocd.argoproj.io/refresh'].hasValue() && !object.metadata.?annotations[?'argocd.argoproj.io/refresh'].hasValue())
+  - expression: oldObject.status.sync.?revision != object.status.sync.?revision || oldObject.status.sync.?comparedTo != object.status.sync.?comparedTo || (oldObject.metadata.?annotations[?'argocd.argoproj.io/refresh'].hasValue() && (!object.metadata.?annotations[?'argocd.argoproj.io/refresh'].hasValue() || (has(object.status.reconciledAt) && oldObject.metadata.?managedFields.orValue([]).exists(entry, entry.?fieldsV1[?'f:metadata'][?'f:annotations'][?'f:argocd.argoproj.io/refresh'].hasValue() && timestamp(entry.time) <= timestamp(object.status.reconciledAt)))))
     message: this sync status comes from the cache of a failed comparison. Refresh the Application
 ---
 apiVersion: admissionregistration.k8s.io/v1

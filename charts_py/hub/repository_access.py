@@ -2,7 +2,7 @@
 
 An Application's status does not show whether Argo CD can still read its source: Argo CD caches commits and
 manifests, and ignores Git errors for three minutes. A hard refresh bypasses both. The controller removes the
-refresh annotation in the same update that records the result, so no clocks are compared. Only that update
+refresh annotation when it has recorded the result, so no clocks are compared. Only the update that removes it
 counts, because the next comparison uses the caches again, and can erase the error within milliseconds.
 """
 

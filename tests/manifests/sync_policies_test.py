@@ -1,6 +1,7 @@
 """A real API server applies the policies of `argocd/install/syncs.yaml` to the writes that Argo CD makes."""
 
 import itertools
+from datetime import datetime, timedelta
 from urllib.error import HTTPError
 
 import pytest
@@ -51,6 +52,20 @@ FAILED = {
 SYNCED = {"status": {"sync": {"status": "Synced", "comparedTo": {"sources": None}}, "conditions": None}}
 NEW_COMMIT = {"status": {"reconciledAt": LATER, "sync": {"revision": NEW}}}
 WAITING = "waiting for healthy state of apps/Deployment/web"
+REFRESH_REQUESTED = {"metadata": {"annotations": {labels.REFRESH: "normal"}}}
+REFRESH_DONE = {"metadata": {"annotations": {labels.REFRESH: None}}}
+
+
+def compared_after_request(seconds):
+    """Return a function that builds the result of a comparison this long after the last patch."""
+
+    def patch(application):
+        entries = application["metadata"]["managedFields"]
+        (requested,) = (entry["time"] for entry in entries if entry["operation"] == "Update")
+        started = datetime.fromisoformat(requested) + timedelta(seconds=seconds)
+        return {"status": {**SYNCED["status"], "reconciledAt": f"{started:%Y-%m-%dT%H:%M:%SZ}"}}
+
+    return patch
 
 
 def syncing(**state):
@@ -62,7 +77,8 @@ def syncing(**state):
 def write():
     """Yield a function that creates an Application, sends merge patches, and returns the stored result.
 
-    The namespace `old` has only the policy that Kubernetes 1.35 serves.
+    A patch can be a function of the stored Application. The namespace `old` has only the policy that
+    Kubernetes 1.35 serves.
     """
     numbers = itertools.count()
 
@@ -72,7 +88,7 @@ def write():
         cluster.kubectl.apply([deep_merge(application, initial)])
         path = f"/apis/argoproj.io/v1alpha1/namespaces/{namespace}/applications/{name}"
         for patch in patches:
-            cluster.request(path, patch)
+            cluster.request(path, patch(cluster.request(path)) if callable(patch) else patch)
         return cluster.request(path)
 
     def policies_are_active():
@@ -111,11 +127,32 @@ def test_cached_result_is_rejected_if_argo_cd_rewords_the_error(write):
         write(deep_merge(FAILED, reworded), SYNCED, namespace="old")
 
 
-def test_refresh_or_new_commit_ends_the_rejection(write):
-    requested, done = ({"metadata": {"annotations": {labels.REFRESH: value}}} for value in ("normal", None))
-    refreshed = write(FAILED, requested, done | SYNCED, namespace="old")
+def test_new_commit_ends_the_rejection(write):
     committed = write(FAILED, deep_merge(SYNCED, NEW_COMMIT, keep_nulls=True), namespace="old")
-    assert refreshed["status"]["sync"]["status"] == committed["status"]["sync"]["status"] == "Synced"
+    assert committed["status"]["sync"]["status"] == "Synced"
+
+
+def test_refresh_that_ends_in_one_write_ends_the_rejection(write):
+    """Argo CD 3.2 to 3.5 write this sequence."""
+    refreshed = write(FAILED, REFRESH_REQUESTED, REFRESH_DONE | SYNCED, namespace="old")
+    assert refreshed["status"]["sync"]["status"] == "Synced"
+
+
+def test_refresh_that_reports_its_result_before_it_ends_ends_the_rejection(write):
+    """Argo CD 3.6 writes this sequence, and usually starts to compare in the second of the request."""
+    refreshed = write(FAILED, REFRESH_REQUESTED, compared_after_request(0), REFRESH_DONE, namespace="old")
+    assert refreshed["status"]["sync"]["status"] == "Synced"
+
+
+def test_comparison_that_started_before_the_refresh_is_rejected(write):
+    with pytest.raises(HTTPError, match="422"):
+        write(FAILED, REFRESH_REQUESTED, compared_after_request(-1), namespace="old")
+
+
+def test_comparison_after_a_failed_refresh_is_rejected(write):
+    later = deep_merge(SYNCED, {"status": {"reconciledAt": "2100-01-01T00:00:00Z"}}, keep_nulls=True)
+    with pytest.raises(HTTPError, match="422"):
+        write(FAILED, REFRESH_REQUESTED, REFRESH_DONE, later, namespace="old")
 
 
 def test_only_automated_syncs_retry_without_limit(write):

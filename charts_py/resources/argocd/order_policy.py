@@ -161,7 +161,7 @@ _RESPONSE: Final = {
 
 Health and `reconciledAt` come from caches that outlive the connection. Each attempt of a rollout therefore
 applies the refresh annotation. Argo CD then sends a dry run of every object to the region, and removes the
-annotation in the same write that reports the result, which is Unknown after a failure.
+annotation when it has reported the result, which is Unknown after a failure.
 """
 
 _OBSTACLES: Final = {

@@ -4,6 +4,7 @@ No field of an Application can change these behaviors of Argo CD:
 
 - After a failed comparison, it caches "no difference" for every object (`CompareAppState`). With server-side
   diff, it reuses that cache until the revision or the spec changes (`useDiffCache`), and reports Synced.
+  Version 3.6.2 fixes that, but a policy cannot tell the versions apart.
 - A sync either stops retrying for good, or never ends and so blocks the commit that would fix it.
 - A sync waits for the objects that it applied before it retries those that the cluster rejected.
 - Self-heal runs no hooks, even in an empty cluster.
@@ -90,9 +91,16 @@ def reject_cached_comparisons(namespace: str) -> list[Manifest]:
     """
     old, new = "oldObject.status.sync", "object.status.sync"
     refresh = f"metadata.?annotations[?'{labels.REFRESH}'].hasValue()"
+    # Up to 3.5, Argo CD removes the annotation in the write that reports the refresh. Version 3.6 removes it
+    # afterwards, so the comparison must not have started before the request. Both times have whole seconds.
+    follows_request = (
+        "has(object.status.reconciledAt) && oldObject.metadata.?managedFields.orValue([]).exists(entry, "
+        f"entry.?fieldsV1[?'f:metadata'][?'f:annotations'][?'f:{labels.REFRESH}'].hasValue() "
+        "&& timestamp(entry.time) <= timestamp(object.status.reconciledAt))"
+    )
     bypassed_cache = (
         f"{old}.?revision != {new}.?revision || {old}.?comparedTo != {new}.?comparedTo "
-        f"|| (oldObject.{refresh} && !object.{refresh})"
+        f"|| (oldObject.{refresh} && (!object.{refresh} || ({follows_request})))"
     )
     return validating_policy(
         f"{names.PRODUCT}-reject-cached-{namespace}",
