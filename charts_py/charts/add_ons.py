@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import cdk8s
 import constructs
 
@@ -64,7 +66,7 @@ class Postgresql(Connectable):
             MissingObjectError: The region lacks `postgresql` or `secrets`.
             ValueError: The name is not valid, or the workload has no namespace.
         """
-        return add_account(self, workload, name, postgresql_accounts.manifests)
+        return add_account(self, workload, name, partial(postgresql_accounts.manifests, self.region))
 
     def _server(self) -> Server:
         return server_of(self.region, flows.POSTGRESQL_WORKLOADS, ports.POSTGRESQL)

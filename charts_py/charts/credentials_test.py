@@ -49,6 +49,13 @@ def test_accounts_of_two_teams_pass_validation_and_provide_their_secrets(region)
     assert "secret-missing" not in {finding.rule for finding in findings}
 
 
+def test_standby_region_gets_the_role_but_no_database_object(region):
+    app = RegionApp(replace(region, postgresql=replace(region.postgresql, replica_of="eu-west-1")))
+    app.core.postgresql.add_database(workload(app, "orders"))
+    kinds = {manifest["kind"] for manifest in objects_of(app, "orders").values()}
+    assert kinds & {"Database", "DatabaseRole"} == {"DatabaseRole"}
+
+
 def test_team_reads_only_its_password_and_a_copy_of_the_ca_certificate(region):
     app = RegionApp(region)
     database = app.core.postgresql.add_database(workload(app, "orders"))

@@ -76,11 +76,18 @@ def _schedule(region: Region, plan: BackupPlan) -> Manifest:
         "useOwnerReferencesInBackup": False,
         "template": template,
     }
-    annotations = {}
-    if region.backup.recovering:
-        spec["paused"] = True
-        annotations[labels.RECOVERING] = "true"
-    return velero_object("Schedule", plan.name, annotations=annotations, spec=spec)
+    if not region.backup.recovering:
+        return velero_object("Schedule", plan.name, spec=spec)
+
+    # Velero sets no phase on a Schedule that is created paused, and Argo CD would wait for it forever. A sync
+    # wave waits even for an object that has `ignore-healthcheck`. The status is not a subresource.
+    return velero_object(
+        "Schedule",
+        plan.name,
+        annotations={labels.RECOVERING: "true"},
+        spec={**spec, "paused": True},
+        status={"phase": "Enabled"},
+    )
 
 
 def _backup_selector() -> dict[str, Any]:

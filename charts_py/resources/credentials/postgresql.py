@@ -8,6 +8,7 @@ from charts_py.contract import names
 from charts_py.contract.access import ports
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.region import Region
 from charts_py.resources.credentials.accounts import COMPONENT, Account, credential_object, credentials
 
 ROLE_KIND: Final = "DatabaseRole.postgresql.cnpg.io"
@@ -16,7 +17,7 @@ _RESERVED_PREFIXES: Final = ("pg_", "cnpg_", "streaming_")
 """PostgreSQL and CloudNativePG have roles with these prefixes."""
 
 
-def manifests(account: Account) -> list[Manifest]:
+def manifests(region: Region, account: Account) -> list[Manifest]:
     """Return the objects of a database. Removing them deletes no data.
 
     Raises:
@@ -38,7 +39,7 @@ def manifests(account: Account) -> list[Manifest]:
         # A role that owns a database cannot be dropped, and the attempt would block every later sync.
         "databaseRoleReclaimPolicy": "retain",
     }
-    return [
+    objects = [
         *credentials(
             account,
             ca_secret=f"{names.POSTGRESQL}-ca",
@@ -46,8 +47,12 @@ def manifests(account: Account) -> list[Manifest]:
             details=details,
         ),
         _in_cluster("DatabaseRole", account, role),
-        _in_cluster("Database", account, {"owner": user, "databaseReclaimPolicy": "retain"}),
     ]
+    # A standby gets the database by replication. CloudNativePG never applies a Database there, and Argo CD
+    # would wait for it forever. A sync wave waits even for an object that has `ignore-healthcheck`.
+    if region.postgresql is None or region.postgresql.replica_of is None:
+        objects.append(_in_cluster("Database", account, {"owner": user, "databaseReclaimPolicy": "retain"}))
+    return objects
 
 
 def is_retained_role(manifest: Manifest) -> bool:

@@ -76,7 +76,7 @@ def _crds(chart: Chart, tree: RegionTree) -> list[Object]:
             "name": version_name,
             "served": True,
             "storage": True,
-            "subresources": {"status": {}},
+            "subresources": {} if group == "velero.io" else {"status": {}},
             "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}},
         }
         spec = {

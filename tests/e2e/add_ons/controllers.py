@@ -95,6 +95,14 @@ class Controllers:
                 self.create_secret(certificate["metadata"]["namespace"], certificate["spec"]["secretName"])
                 self.set_status(api, "certificates", certificate, {"conditions": [_READY]})
 
+    def enable_schedules(self) -> None:
+        """Velero skips a paused Schedule, whose status is not a subresource."""
+        api = "/apis/velero.io/v1"
+        for schedule in self.items(api, "schedules"):
+            if not schedule["spec"].get("paused") and not mapping(schedule, "status").get("phase"):
+                path = f"{api}/namespaces/{names.VELERO_NAMESPACE}/schedules/{schedule['metadata']['name']}"
+                self.cluster.request(path, {"status": {"phase": "Enabled"}})
+
     def run_operator(self) -> None:
         api = "/apis/novacron.io/v1"
         for plural in ("novacronclusters", "novacronregions"):

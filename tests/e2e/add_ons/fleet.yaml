@@ -1,6 +1,6 @@
 # A small region that needs cert-manager, Istio, the Prometheus Operator and Velero.
 environment: lab
-version: 3.3.0
+version: 3.7.0
 images: {registry: registry.example.com/team}
 argocd: {mode: hub}
 regions:

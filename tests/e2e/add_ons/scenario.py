@@ -237,6 +237,8 @@ class _LateAddOns:
             self._controllers.enforce_webhook_selectors()
             if self._runs("cert-manager"):
                 self._controllers.issue_certificates()
+            if self._runs("velero"):
+                self._controllers.enable_schedules()
             return condition()
 
         wait_until(description, reconcile_and_check, seconds=300, details=self._pending, interval=1)
