@@ -168,6 +168,15 @@ def test_barman_cloud_plugin_leaves_a_lost_node_early_because_failover_waits_for
     assert seconds == {"node.kubernetes.io/not-ready": 15, "node.kubernetes.io/unreachable": 15}
 
 
+@pytest.mark.parametrize(
+    ("chart", "image"), [("12.0.3", {"tag": "v1.18.3"}), ("12.1.0", {"tag": "v1.18.3"}), ("13.0.0", None)]
+)
+def test_velero_image_is_replaced_only_in_charts_with_an_earlier_patch_release(chart, image):
+    backup = Backup(enabled=True, bucket=Bucket(name="backups", region="x"))
+    region = replace(REGION, backup=backup, add_ons=AddOns(velero=AddOnSettings(version=chart)))
+    assert values(region, "velero").get("image") == image
+
+
 def test_barman_cloud_image_matches_the_lock_file_unless_another_chart_is_chosen():
     backup = Backup(enabled=True, bucket=Bucket(name="backups", region="x"))
     region = replace(REGION, backup=backup, postgresql=Postgresql())

@@ -365,7 +365,7 @@ ADD_ONS: Final = (
         project="velero",
         setting="`backup.enabled`",
         runtime_needs=lambda region: region.backup.enabled,
-        install="--features=EnableCSI --use-node-agent",
+        install="1.18.3 or later, with --features=EnableCSI --use-node-agent",
         if_missing="Without it, no backups are made. Without its node agent, "
         "backups contain no etcd snapshot.",
         paths=lambda _: (

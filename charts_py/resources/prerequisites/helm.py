@@ -10,6 +10,7 @@ from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping
 from charts_py.contract.processes import shutdown_timing
 from charts_py.contract.region import Region
+from charts_py.contract.version_order import version_numbers
 from charts_py.resources import workload_identity
 from charts_py.resources.api import api
 from charts_py.resources.monitoring import gateway_metrics
@@ -251,6 +252,7 @@ def velero(region: Region) -> Values:
     pods = {"podLabels": {"component": "velero", **(identity.method.pod_labels if identity else {})}}
     tolerations = _node_agent_tolerations(region)
     return {
+        **_velero_image(region),
         "initContainers": [plugin],
         "configuration": {"features": "EnableCSI"},
         "backupsEnabled": False,
@@ -264,6 +266,17 @@ def velero(region: Region) -> Values:
         },
         **pods,
     }
+
+
+def _velero_image(region: Region) -> Values:
+    """Run 1.18.3. Before it, one file system backup that times out drops all others from the backup.
+
+    The charts 12.0 and 12.1 have 1.18.0 or 1.18.1. Other charts keep their image, which matches their CRDs.
+    """
+    chart = region.add_ons.velero.version if region.add_ons is not None else None
+    if chart is not None and version_numbers(chart)[:2] not in ((12, 0), (12, 1)):
+        return {}
+    return {"image": {"tag": "v1.18.3"}}
 
 
 def _velero_credentials(identity: workload_identity.Identity | None) -> Values:

@@ -950,6 +950,8 @@ spec:
               memory: 32Mi
           podLabels:
             component: velero
+        image:
+          tag: v1.18.3
         initContainers:
         - name: velero-plugin-for-aws
           image: velero/velero-plugin-for-aws:v1.14.3
