@@ -33,7 +33,7 @@ class _Context:
         ]
         fleet_file = {
             "environment": "lab",
-            "version": "3.1.0",
+            "version": "3.7.0",
             "argocd": {"mode": "hub", "repoURL": self.git.url, "regionByRegion": False},
             "defaults": {"security": {"certificates": "self-signed"}},
             "regions": regions,

@@ -194,12 +194,6 @@ SCENARIOS = [
         covers=["charts_py/resources", "charts_py/contract", "charts_py/synth", "charts_py/output"],
     ),
     scenario(
-        "older-upgrades",
-        "history.upgrade_scenario:run_older_upgrades",
-        seconds=1710,
-        covers=[*ARGOCD, *REMOVALS, "charts_py/commands/leftovers.py"],
-    ),
-    scenario(
         "migration",
         "migration_scenario:run_migration",
         seconds=400,

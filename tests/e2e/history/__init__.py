@@ -1,6 +1,6 @@
 """Merge pull requests, let a real Argo CD sync them, and compare the clusters with Git and with the diff.
 
-`scenario.py` runs random histories, and `upgrade_scenario.py` starts from the manifests of earlier releases.
+`scenario.py` runs random histories, and `upgrade_scenario.py` starts from the manifests of the last release.
 `incidents.py` runs the random histories of `incident_commits.py`, in which two teams use overrides.
 `fixed_scenarios.py` runs the fixed histories, which are in one module for each scenario. All use
 `deployment.py`, which connects the other modules:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import textwrap
 from collections.abc import Callable
 from dataclasses import replace
@@ -10,13 +9,9 @@ from typing import Final
 
 from tests.e2e.history import faults
 from tests.e2e.history.consent import Name
-from tests.e2e.history.deployment import Deployment
-from tests.e2e.history.model import EAST, WEST, Fault, PullRequest, Region
-from tests.e2e.history.sources import ENVIRONMENT
+from tests.e2e.history.model import EAST, WEST, Fault, PullRequest
 from tests.e2e.history.team_fleets import (
-    HUB,
     deploy,
-    first_application,
     hold,
     push,
     team_fleet,
@@ -25,8 +20,7 @@ from tests.e2e.history.team_fleets import (
     web,
 )
 from tests.e2e.history.testbed import Testbed
-from tests.e2e.history.upgrade_scenario import RELEASE_3_3, object_uids
-from tests.harness.kubectl import CommandError
+from tests.e2e.history.upgrade_scenario import object_uids
 from tests.harness.report import check_contains, check_equal
 from tests.platform import guides
 
@@ -105,41 +99,8 @@ def _migration_hook(testbed: Testbed) -> None:
     check_equal("self-heal has run the migration again", False, job in live)
 
 
-def _outdated_region(testbed: Testbed) -> None:
-    """the upgrade notes find a region that 3.3.0 reports as Synced by mistake, and the upgrade repairs it"""
-    fleet, release = team_fleet(["shop"], 0, (EAST,)), team_fleet(["shop"], 1, (EAST,))
-    deployment = testbed.deploy(fleet, HUB, release=RELEASE_3_3)
-    check_equal("a current region is reported", False, _is_reported_as_outdated(deployment, EAST))
-
-    def is_synced() -> bool:
-        sync = deployment.clusters.applications()[first_application("shop")]["status"]["sync"]
-        return (sync["status"], sync.get("revision")) == ("Synced", deployment.clusters.git.head)
-
-    with faults.outage(deployment.clusters, Fault.DENIAL, EAST.cluster, "shop"):
-        deployment.push_directly(release, testbed.code_of(RELEASE_3_3))
-        deployment.wait_until("3.3.0 reports the rejected release as Synced", is_synced)
-    hold(deployment, ())
-    check_equal("the region runs the old release", True, deployment.has(EAST, web("shop")))
-    check_equal("the outdated region is reported", True, _is_reported_as_outdated(deployment, EAST))
-
-    deployment.merge(PullRequest(fleet=release))
-
-
-def _is_reported_as_outdated(deployment: Deployment, region: Region) -> bool:
-    plane = deployment.clusters.planes[region.cluster]
-    command = guides.command("upgrade-notes", "diff --server-side")
-    command = command.replace("ENVIRONMENT/REGION", f"{ENVIRONMENT}/{region.name}")
-    try:
-        plane.kubectl.shell(f"cd {shlex.quote(str(deployment.repository.root))}\n{command}")
-    except CommandError as error:
-        check_contains("registry.example.com/web:1.1.0", error.stderr)
-        return True
-    return False
-
-
 CASES: Final[dict[str, Callable[[Testbed], None]]] = {
     "replicas-to-autoscaler": _replicas_to_autoscaler,
     "lost-region": _lost_region,
     "migration-hook": _migration_hook,
-    "outdated-region": _outdated_region,
 }

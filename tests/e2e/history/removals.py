@@ -14,7 +14,6 @@ from tests.e2e.history.deployment import Deployment
 from tests.e2e.history.model import CLAIM, EAST, NAMESPACE, SEPARATE, WEST, Fleet, Item, Pace, PullRequest
 from tests.e2e.history.sources import Setup
 from tests.e2e.history.testbed import Testbed
-from tests.e2e.history.upgrade_scenario import RELEASE_3_2
 from tests.harness import argo
 from tests.harness.kubectl import Object
 from tests.harness.report import check_equal
@@ -32,6 +31,9 @@ def _item(kind: str, name: str, owner: str = "manifests/shop") -> Item:
 _WEB: Final = _item("Deployment", "web")
 _DATABASE: Final = _item("StatefulSet", "db")
 _SCRATCH, _ORDERS = _item(CLAIM, "scratch"), _item(CLAIM, "orders")
+
+_RELEASE_THAT_ALLOWS_FORCE: Final = "709c6304"
+"""Later versions reject `Force=true,Replace=true` on a StatefulSet, but a cluster can still have it."""
 
 
 def _fleet(*items: Item, separate: bool = True) -> Fleet:
@@ -133,7 +135,7 @@ def _force_replace_removed(testbed: Testbed) -> None:
     """the diff predicts that removing Force=true,Replace=true recreates a StatefulSet and its claim"""
     database = replace(_DATABASE, deletes_claims=True)
     forced = replace(database, sync_options="Force=true,Replace=true")
-    deployment = _deploy(testbed, _fleet(forced), RELEASE_3_2)
+    deployment = _deploy(testbed, _fleet(forced), _RELEASE_THAT_ALLOWS_FORCE)
     _merge(deployment, _fleet(database))
     check_equal("the StatefulSet was recreated", True, "shop/db" in _lost(deployment))
 

@@ -161,7 +161,7 @@ def _fleet_file(fleet: Fleet, setup: Setup, git_url: str, charts_url: str) -> Ob
     defaults = _runtime_settings(fleet, setup, charts_url)
     return {
         **content,
-        "version": "3.1.0",
+        "version": "3.7.0",
         "images": {"registry": "registry.example.com/team"},
         "defaults": defaults,
     }
