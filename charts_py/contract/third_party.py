@@ -57,6 +57,9 @@ NEW_FLEET_KUBERNETES: Final = "1.36"
 MIN_ARGOCD_VERSION: Final = (3, 2)
 """Older versions of Argo CD reject `retry.refresh`."""
 
+TESTED_ARGOCD_VERSION: Final = (3, 6)
+"""The newest minor version that the tests run. `tools/go/argocd` pins its release."""
+
 WITHOUT_MUTATING_POLICIES: Final = ("1.33", "1.34", "1.35")
 """The Kubernetes versions that do not serve MutatingAdmissionPolicy by default."""
 

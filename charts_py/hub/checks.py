@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any, Final
 
 from charts_py.contract import names
@@ -12,7 +13,7 @@ from charts_py.contract.argocd.order import MIN_WAVE_DELAY_SECONDS
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.repository import ARGOCD
-from charts_py.contract.third_party import MIN_ARGOCD_VERSION
+from charts_py.contract.third_party import MIN_ARGOCD_VERSION, TESTED_ARGOCD_VERSION
 from charts_py.hub.controller import Lookup, config_map_path, find_container, find_variable, find_version
 from charts_py.hub.files import HubFiles
 from charts_py.hub.hidden_checks import find_hidden_check, own_redis_check
@@ -73,6 +74,12 @@ def _check_version(version: tuple[int, int] | None, required: tuple[int, ...]) -
         return _result(name, "the version is not visible", advice, known=False)
 
     found = "{}.{}".format(*version)
+    if version > TESTED_ARGOCD_VERSION:
+        tested = "{}.{}".format(*TESTED_ARGOCD_VERSION)
+        problem = f"version {found} is newer than {tested}, the newest that this NovaCron is tested with"
+        advice = f"upgrade NovaCron, or use Argo CD {tested}. New health checks can block a rollout"
+        return replace(_result(name, problem, advice, known=False), warning=True)
+
     advice = "upgrade Argo CD"
     if version >= MIN_ARGOCD_VERSION:
         advice += f', or set argocd.version: "{found}" and run `novacron synth`'

@@ -2,7 +2,8 @@ from copy import deepcopy
 
 import pytest
 
-from charts_py.hub.checks import check_policies, failed
+from charts_py.contract.third_party import TESTED_ARGOCD_VERSION
+from charts_py.hub.checks import check_argocd, check_policies, failed
 from charts_py.hub.files import HUB, HubFiles
 
 API_VERSION = "admissionregistration.k8s.io/v1"
@@ -26,7 +27,7 @@ FILES = HubFiles(
     instance=HUB,
     namespace="argocd",
     required_version=(3, 0),
-    settings={},
+    settings={"metadata": {"name": "argocd-cm"}},
     policies=[POLICY, BINDING],
     roots={},
     applications=[],
@@ -74,3 +75,17 @@ def test_edited_binding_is_reported():
 
 def test_missing_binding_is_reported_although_its_policy_has_the_same_name():
     assert problems([POLICY], []) == ["binding order is missing"]
+
+
+def version_check(major, minor):
+    container = {"name": "application-controller", "image": f"quay.io/argoproj/argocd:v{major}.{minor}.9"}
+    workloads = {"items": [{"spec": {"template": {"spec": {"containers": [container]}}}}]}
+    return check_argocd(FILES, {"/apis/apps/v1/namespaces/argocd/statefulsets": workloads}.get)[0]
+
+
+def test_argo_cd_that_is_newer_than_the_tested_minor_version_is_a_warning():
+    major, minor = TESTED_ARGOCD_VERSION
+    assert version_check(major, minor).ok
+    newer = version_check(major, minor + 1)
+    assert (newer.ok, newer.warning, failed([newer])) == (False, True, [])
+    assert f"{major}.{minor + 1} is newer than {major}.{minor}" in newer.found

@@ -30,7 +30,7 @@ class Case:
     risk: str = ""
     """The severity and the ID that the diff must report. Empty if the sync finishes."""
     message: str = ""
-    """Part of the message of Argo CD's unfinished sync."""
+    """A regular expression for part of the message of Argo CD's unfinished sync."""
 
 
 def _object(kind: str, name: str, **fields: Any) -> Object:
@@ -141,7 +141,8 @@ CASES: Final = {
         new_options=[*_SERVER_SIDE, "RespectIgnoreDifferences=true"],
         ignored=[{"group": "*", "kind": "SecretStore", "jqPathExpressions": [".metadata.managedFields"]}],
         risk="warning apply-fails",
-        message="managedFields must be nil",
+        # Up to Argo CD 3.5, the API server refuses the apply. Version 3.6 fails while it builds the object.
+        message="managedFields must be nil|Failed to normalize target resources",
     ),
     "claim-before-pod": Case(
         after=[_claim("waits"), _later(_WEB_WITH_DATA)],

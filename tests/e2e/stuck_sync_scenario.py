@@ -6,6 +6,7 @@ has static volumes, and simulates only the decision of a kubelet or an operator 
 
 from __future__ import annotations
 
+import re
 from contextlib import suppress
 from functools import partial
 from typing import Final
@@ -117,7 +118,9 @@ def _wait(cluster: ControlPlane, argo: Argo, commit: str, messages: dict[str, st
         states = []
         for name, message in messages.items():
             application = applications[name]
-            is_reached = is_settled(application, commit) or (message and message in _messages(application))
+            is_reached = is_settled(application, commit) or (
+                message and re.search(message, _messages(application))
+            )
             if not is_reached or operation_revision(application) != commit:
                 states.append(describe(application, name))
         return "\n".join(states)
@@ -136,7 +139,7 @@ def _check(cluster: ControlPlane, case: Case, predicted: str, application: Objec
     check_equal("the prediction", case.risk, predicted)
     marker = cluster.request(f"/api/v1/namespaces/{name}/configmaps/marker")
     has_finished = marker["data"]["changed"] == "True"
-    if has_finished == bool(predicted) or case.message not in _messages(application):
+    if has_finished == bool(predicted) or not re.search(case.message, _messages(application)):
         raise CheckError(describe(application, name))
 
 

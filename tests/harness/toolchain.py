@@ -40,11 +40,18 @@ def find_toolchain(*groups: str, unused: Collection[str] = ()) -> Toolchain:
         raise MissingToolError(
             f"not built: {', '.join(missing)}; run `python tools/build.py {' '.join(groups)}`"
         )
-    versions = {
-        tool.name: build.pinned_version((build.MODULES / tool.module / "go.mod").read_text(), tool.pinned)
-        for tool in tools
-    }
+    pinned = pinned_versions()
+    versions = {tool.name: pinned[tool.name] for tool in tools}
     return Toolchain(go=next(iter(build.go_candidates()), None), versions=versions)
+
+
+def pinned_versions() -> dict[str, str]:
+    """Return the version of the Go module that each tool is built from."""
+    build = _load_build_script()
+    return {
+        name: build.pinned_version((build.MODULES / tool.module / "go.mod").read_text(), tool.pinned)
+        for name, tool in build.TOOLS_BY_NAME.items()
+    }
 
 
 def tool_source(name: str) -> Path:

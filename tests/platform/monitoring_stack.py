@@ -28,7 +28,7 @@ _SELECTED_KINDS: Final = ("podMonitor", "probe", "rule", "scrapeConfig", "servic
 _POD_SECURITY: Final = {"runAsNonRoot": True, "runAsUser": 1000, "runAsGroup": 2000, "fsGroup": 2000}
 _READ: Final = ["get", "list", "watch"]
 
-_ALERTMANAGER_VERSION: Final = "v0.28.1"
+ALERTMANAGER_VERSION: Final = "v0.28.1"
 """Debian's version. Alertmanager's Go module cannot be built, because it lacks the compiled web UI."""
 
 
@@ -126,7 +126,7 @@ class Stack:
         config = {**values["config"], "global": {"pagerduty_url": pagerduty_url}}
         # With these selectors, the operator parses and rewrites the configuration.
         settings: Object = {"alertmanagerConfigSelector": {}, "alertmanagerConfigNamespaceSelector": {}}
-        settings |= {"version": _ALERTMANAGER_VERSION, **values["alertmanagerSpec"]}
+        settings |= {"version": ALERTMANAGER_VERSION, **values["alertmanagerSpec"]}
         secret = self._object(
             "v1", "Secret", "alertmanager", stringData={"alertmanager.yaml": yaml.dump(config)}
         )

@@ -114,7 +114,7 @@ def ignored_managed_fields_are_applied(review: ObjectReview) -> Iterator[Risk]:
         yield Risk(
             RiskRule.APPLY_FAILS,
             f"RespectIgnoreDifferences copies the ignored managedFields of each existing {kind} into a "
-            "server-side apply, which the API server refuses",
+            "server-side apply, so the sync fails",
             "remove metadata.managedFields from ignoreDifferences",
             reduced_severity=Severity.WARNING,
         )
