@@ -206,7 +206,7 @@ e2e-production: $(ENV) ## Test what clients see while a region behind Istio chan
 	$(BIN)/python -m images build
 	$(BIN)/python -m tests.production $(E2E_OPTIONS)
 
-RELEASE ?= f55ceb4c
+RELEASE ?= 6623c6fd4
 RELEASE_DIR := .novacron/releases/$(RELEASE)
 
 .PHONY: e2e-upgrade

@@ -308,7 +308,7 @@ def _selected_files(tree: Tree, environment: str | None) -> Iterator[bytes]:
 
 _HELM_RECORDS_DELETED: Final = (
     "synth deleted the .helm files in which NovaCron 3.5.0 recorded your Helm values. The Git history may "
-    "hold credentials from them. To find and rotate those, see NovaCron's upgrade notes for 3.6."
+    'hold credentials from them. See "Find credentials in .helm files" in the guide to custom constructs.'
 )
 ARGOCD_NOT_UPDATED: Final = (
     "argocd/ was not updated, because it is generated from all environments and another one is invalid or "
