@@ -4,13 +4,13 @@
 # before each. A mirror stores that content as <project>-<release>.yaml.
 upstreams:
   - project: argo-cd
-    release: "3.5.1"
+    release: "3.6.7"
     url: https://raw.githubusercontent.com/argoproj/argo-cd/v{release}/manifests/crds
     files:
       - application-crd.yaml
       - applicationset-crd.yaml
       - appproject-crd.yaml
-    sha256: "a94b4b4a07ea51d71883987633475fe9a8d41f631e0a2a7b916c273b5552cca2"
+    sha256: "265e1c44e88f99592dddd317f02741fa48f27f445b1affc03063051aa0f2ac35"
     kinds:
       - argoproj.io/v1alpha1 AppProject
       - argoproj.io/v1alpha1 Application
