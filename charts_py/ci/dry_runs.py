@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 import tempfile
 from pathlib import Path
 
@@ -11,6 +10,7 @@ from charts_py.contract import path_checks
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import GENERATED
 from charts_py.inputs.git import git_paths
+from charts_py.kubectl import run_kubectl
 from charts_py.synth.streams import print_output
 
 
@@ -38,8 +38,9 @@ def dry_run_regions() -> bool:
 
 
 def _contexts(kubeconfig: Path) -> list[str]:
-    command = [program("kubectl"), f"--kubeconfig={kubeconfig}", "config", "get-contexts", "--output=name"]
-    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    result = run_kubectl(
+        program("kubectl"), f"--kubeconfig={kubeconfig}", "config", "get-contexts", "-o=name"
+    )
     if result.returncode != 0:  # kubectl's message could quote the secret.
         raise UserError(
             "kubectl cannot read NOVACRON_KUBECONFIG. Store the text of a kubeconfig in that secret."

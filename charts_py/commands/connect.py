@@ -212,13 +212,14 @@ def _hand_over_to_helm(files: HubFiles, hub: HubClient, kubectl: Kubectl) -> Non
     if index is None or not checks.helm_release(settings):
         return
 
+    path = f"/api/v1/namespaces/{files.namespace}/configmaps/{files.settings['metadata']['name']}"
     entry = f"/metadata/managedFields/{index}"
     operations = [
         {"op": "test", "path": f"{entry}/manager", "value": names.PRODUCT},
         {"op": "remove", "path": entry},
     ]
     try:
-        kubectl.patch(f"configmap/{files.settings['metadata']['name']}", files.namespace, operations)
+        kubectl.patch(path, operations)
     except RequestFailedError as error:
         print_diagnostic(
             f"warning: could not hand the health checks in argocd-cm over to Helm: {error}. If Helm reports "

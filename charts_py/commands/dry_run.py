@@ -50,10 +50,9 @@ def run(arguments: argparse.Namespace) -> int:
     manager = "argocd-controller" if region.synced_by_argocd else "kubectl"
     with (
         stderr_progress(as_json=arguments.json) as progress,
-        kubectl.proxy() as request,
         ThreadPoolExecutor(MAX_CONCURRENT_REQUESTS) as pool,
     ):
-        findings = list(_DryRun(request, pool, manager, region.path, files).run(progress))
+        findings = list(_DryRun(kubectl.connect(), pool, manager, region.path, files).run(progress))
 
     overrides = FleetOverrides(root / "fleet", sources, {region.path: list(files.values())})
     findings = with_causes(map(overrides.with_cause, findings), sources)

@@ -60,8 +60,8 @@ def run(arguments: argparse.Namespace) -> int:
     generated = _generated_objects(root, region)
     deployed = parse_deployed(read_argocd_files(root, is_argocd_file))
     kubectl = contexts.for_reading(root, region, arguments.context)
-    with stderr_progress(as_json=arguments.json) as progress, kubectl.proxy() as request:
-        listings = _list_cluster(request, progress)
+    with stderr_progress(as_json=arguments.json) as progress:
+        listings = _list_cluster(kubectl.connect(), progress)
     leftovers = []
     for listing in listings:
         for identity, metadata in listing.objects:

@@ -120,6 +120,7 @@ def _probe_copy(region: Region, title: str, location: Manifest, kubectl: Kubectl
         try:
             return _from_status(region, title, _wait_for_status(kubectl, f"{_LOCATIONS_PATH}/{name}"))
         finally:
+            kubectl.disconnect()  # Ctrl-C also ends kubectl.
             kubectl.delete(f"{_LOCATIONS_PATH}/{name}")
     except RequestFailedError as error:
         advice = "use an account that may create and delete BackupStorageLocations"

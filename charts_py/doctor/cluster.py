@@ -27,7 +27,6 @@ from charts_py.doctor import (
     storage,
     webhook_probe,
 )
-from charts_py.doctor.bulk_read import read_paths
 from charts_py.doctor.served_kinds import ServedKinds
 from charts_py.doctor.workloads import region_workloads
 from charts_py.generated_files.region_files import read_region_manifests
@@ -51,7 +50,7 @@ _PATHS: Final = (
 
 def check_cluster(root: Path, region: Region, kubectl: Kubectl, *, probe: bool) -> Iterator[Prerequisite]:
     """Yield the rows of the report. Only `probe` allows temporary objects in the cluster."""
-    responses = read_paths(kubectl, sorted({*required_paths(region), *load_balancers.paths(region), *_PATHS}))
+    responses = kubectl.get_many(sorted({*required_paths(region), *load_balancers.paths(region), *_PATHS}))
     yield from check_prerequisites(region, responses, installed_add_ons(region))
     try:
         manifests = list(read_region_manifests(root, region.path).values())
@@ -105,8 +104,8 @@ def _live_metadata(
     by_path = group_by(filter(kinds.resource, manifests), kinds.collection_path)
     if not by_path:
         return {}, set()
-    with kubectl.proxy() as request, ThreadPoolExecutor(MAX_CONCURRENT_REQUESTS) as pool:
-        responses = list(pool.map(partial(request, "GET", metadata_only=True), by_path))
+    with ThreadPoolExecutor(MAX_CONCURRENT_REQUESTS) as pool:
+        responses = list(pool.map(partial(kubectl.connect(), "GET", metadata_only=True), by_path))
 
     metadata, unreadable = {}, set()
     for group, response in zip(by_path.values(), responses, strict=True):

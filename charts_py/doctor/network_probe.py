@@ -83,6 +83,7 @@ def run_probe(region: Region, kubectl: Kubectl) -> list[Prerequisite]:
 
 
 def _delete_namespace(kubectl: Kubectl) -> None:
+    kubectl.disconnect()  # Ctrl-C also ends kubectl.
     try:
         kubectl.delete(f"{_NAMESPACES}/{NAMESPACE}")
     except RequestFailedError as error:

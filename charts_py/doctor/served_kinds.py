@@ -6,7 +6,6 @@ from collections.abc import Sequence
 
 from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import Manifest
-from charts_py.doctor.bulk_read import read_paths
 from charts_py.kubectl import Kubectl
 from charts_py.review.fleet.dry_run import ApiResource, discovery_path, object_path, served_kinds
 
@@ -14,7 +13,7 @@ from charts_py.review.fleet.dry_run import ApiResource, discovery_path, object_p
 class ServedKinds:
     def __init__(self, kubectl: Kubectl, manifests: Sequence[Manifest]) -> None:
         versions = {"v1", *(each["apiVersion"] for each in manifests)}
-        responses = read_paths(kubectl, [discovery_path(each) for each in versions])
+        responses = kubectl.get_many([discovery_path(each) for each in versions])
         self._kinds = {}
         for version in versions:
             resources = mappings(responses[discovery_path(version)], "resources")

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from http import HTTPStatus
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import sequence
@@ -23,15 +22,7 @@ class HubClient:
     send: RequestSender
 
     def get(self, path: str) -> LookupResult:
-        response = self.send("GET", path)
-        if response.ok:
-            return response.body
-        if response.status == HTTPStatus.NOT_FOUND:
-            return None
-        if response.status == HTTPStatus.FORBIDDEN:
-            return AccessDenied(reason="permission denied")
-        problem = response.body.get("message") or f"status {response.status}"
-        raise UserError(f"cannot query the cluster of context {self.context}: {problem}")
+        return self.send("GET", path).lookup_result(self.context)
 
     def applications(self) -> list[Manifest]:
         """Return NovaCron's Applications. They come from one request, so they show one point in time."""
@@ -58,5 +49,7 @@ class HubClient:
 
 @contextmanager
 def open_hub(kubectl: Kubectl, namespace: str) -> Iterator[HubClient]:
-    with kubectl.proxy() as send:
-        yield HubClient(context=kubectl.context, namespace=namespace, send=send)
+    try:
+        yield HubClient(context=kubectl.context, namespace=namespace, send=kubectl.connect())
+    finally:
+        kubectl.disconnect()

@@ -8,7 +8,6 @@ counts, because the next comparison uses the caches again, and can erase the err
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -17,6 +16,7 @@ from typing import Final
 from charts_py.contract import labels
 from charts_py.contract.accessors import mapping
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.program.poller import Poller
 from charts_py.contract.program.user_error import UserError
 from charts_py.hub.client import HubClient
 from charts_py.hub.repository_problems import RepositoryProblem, comparison_problem, timeout_problem
@@ -53,9 +53,8 @@ def find_repository_problem(
 ) -> RepositoryProblem | None:
     """Refresh the Applications, and return the first problem, or None if Argo CD has read every source."""
     seconds = wait_seconds(timeout_seconds)
-    deadline = time.monotonic() + seconds
     pending = {name: _Check() for name in names}
-    while True:
+    for _ in Poller(seconds, _POLL_SECONDS):
         live = _read_applications(names, hub)
         # This also waits for an earlier refresh, whose end would otherwise remove the new request.
         idle = {name: check for name, check in pending.items() if not _is_refreshing(live[name])}
@@ -78,10 +77,9 @@ def find_repository_problem(
 
         if not pending:
             return None
-        if time.monotonic() >= deadline:
-            name, check = next(iter(pending.items()))
-            return check.problem or timeout_problem(live[name], hub.context, seconds)
-        time.sleep(_POLL_SECONDS)
+
+    name, check = next(iter(pending.items()))
+    return check.problem or timeout_problem(live[name], hub.context, seconds)
 
 
 def _read_applications(names: Sequence[str], hub: HubClient) -> dict[str, Manifest]:
@@ -112,7 +110,7 @@ def _request_refresh(name: str, namespace: str, kubectl: Kubectl) -> str:
     path = "/metadata/annotations/" + labels.REFRESH.replace("/", "~1")
     operation = {"op": "add", "path": path, "value": "hard"}
     try:
-        return kubectl.patch(f"applications.argoproj.io/{name}", namespace, [operation])
+        return kubectl.patch(f"{applications_path(namespace)}/{name}", [operation])
     except RequestFailedError as error:
         raise UserError(
             f"context {kubectl.context} cannot refresh the Application {name}: {error}\nCorrect this, and "

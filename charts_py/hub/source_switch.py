@@ -21,6 +21,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.poller import Poller
 from charts_py.hub.client import HubClient
 from charts_py.kubectl import Kubectl, RequestFailedError
+from charts_py.resources.argocd.projects import applications_path
 from charts_py.synth.streams import print_diagnostic
 
 _POLL_SECONDS: Final = 1
@@ -160,9 +161,9 @@ class SourceSwitch:
 
     def _terminate(self, parent: OutdatedParent) -> str:
         """Return the end of a sentence about the failure, or ""."""
-        resource = f"applications.argoproj.io/{parent.name}"
+        path = f"{applications_path(self.hub.namespace)}/{parent.name}"
         try:
-            self.kubectl.patch(resource, self.hub.namespace, parent.termination_patch())
+            self.kubectl.patch(path, parent.termination_patch())
         except RequestFailedError as error:
             return f", and its sync could not be terminated: {error}"
         if parent.name not in self.terminated:

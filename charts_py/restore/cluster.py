@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-import atexit
 import json
-import subprocess
 import time
 from collections.abc import Iterable
-from contextlib import ExitStack
 from dataclasses import dataclass
 from http import HTTPStatus
 from pathlib import Path
@@ -18,7 +15,7 @@ from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.merge_patch import merge_patch
 from charts_py.contract.program.user_error import UserError
-from charts_py.kubectl import Kubectl, RequestSender
+from charts_py.kubectl import TIMED_OUT, Kubectl, run_kubectl
 from charts_py.restore.decisions.errors import ConflictError, KubectlError, MissingApiError, NotFoundError
 from charts_py.restore.decisions.inventory import Storage, by_name, qualified_name
 
@@ -40,9 +37,6 @@ class Cluster(Kubectl):
     def __init__(self, root: Path, context: str, timeout: float) -> None:
         super().__init__(root, context)
         self.timeout = timeout
-        self._proxy = ExitStack()
-        self._send: RequestSender | None = None
-        atexit.register(self.close)
 
     def now(self) -> float:
         return time.monotonic()
@@ -50,26 +44,20 @@ class Cluster(Kubectl):
     def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
 
-    def close(self) -> None:
-        self._proxy.close()
-        self._send = None
-
     def _request(self, title: str, method: str, path: str, body: Manifest | None = None) -> Manifest:
-        """Send a request through one `kubectl proxy`, because a login plugin can take a second per run."""
         prefix = f"cannot {title} in context {self.context}"
         try:
-            self._send = self._send or self._proxy.enter_context(self.proxy())
-            response = self._send(method, path, body)
+            response = self.connect()(method, path, body)
         except UserError as error:
-            self.close()
+            self.disconnect()
             raise KubectlError(f"{prefix}: {error}") from None
         if response.ok:
             return dict(response.body)
 
         if response.status == HTTPStatus.UNAUTHORIZED or response.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
             # A new proxy reads the kubeconfig again, in which the user may have renewed the login.
-            self.close()
-        message = f"{prefix}: {text(response.body, 'message') or f'HTTP status {response.status}'}"
+            self.disconnect()
+        message = f"{prefix}: {response.problem}"
         if response.status == HTTPStatus.NOT_FOUND:
             raise (
                 NotFoundError(message) if text(response.body, "details", "name") else MissingApiError(message)
@@ -77,7 +65,9 @@ class Cluster(Kubectl):
         raise ConflictError(message) if response.status == HTTPStatus.CONFLICT else KubectlError(message)
 
     def is_administrator(self) -> bool:
-        return self._run_in_context("auth", "can-i", "*", "*", "--all-namespaces").returncode == 0
+        review = {"spec": {"resourceAttributes": {"verb": "*", "resource": "*"}}}
+        path = _path("selfsubjectaccessreviews.authorization.k8s.io", "")
+        return bool(self._request("check the permissions", "POST", path, review)["status"]["allowed"])
 
     def find(self, resource: str, name: str, namespace: str = "") -> Manifest | None:
         """`resource` is a plural name with its group, such as `statefulsets.apps`."""
@@ -149,23 +139,16 @@ class Cluster(Kubectl):
         stdout: IO[bytes] | None = None,
     ) -> str:
         """Run a command in a container. Return its output, unless it goes to the file `stdout`."""
-        argv = [self._program, "--context", self.context, "exec", container.pod]
+        argv = ["--context", self.context, "exec", container.pod]
         argv += [f"--namespace={container.namespace}", f"--container={container.name}"]
         if stdin is not None:
             argv.append("--stdin")
         description = f"`{' '.join(command[:2])}` in pod {container.namespace}/{container.pod}"
-        try:
-            result = subprocess.run(
-                [*argv, "--", *command],
-                stdin=stdin or subprocess.DEVNULL,
-                stdout=stdout or subprocess.PIPE,
-                stderr=subprocess.PIPE,
-                errors="replace",
-                timeout=self.timeout,
-                check=False,
-            )
-        except subprocess.TimeoutExpired:
-            raise KubectlError(f"{description} took over {self.timeout:.0f} s; raise --timeout") from None
+        result = run_kubectl(
+            self.program, *argv, "--", *command, stdin=stdin or "", stdout=stdout, timeout=self.timeout
+        )
+        if result.returncode == TIMED_OUT:
+            raise KubectlError(f"{description} took over {self.timeout:.0f} s; raise --timeout")
         if result.returncode != 0:
             raise KubectlError(f"{description} failed: {result.stderr.strip()}", result.stdout or "")
         return result.stdout or ""

@@ -99,12 +99,7 @@ class _Handler(BaseHTTPRequestHandler):
         self._respond(*self.server.read(self.path))
 
     def do_POST(self) -> None:
-        body = b""
-        # kubectl uses chunked encoding, because it does not know the length of its standard input.
-        while size := int(self.rfile.readline(), 16):
-            body += self.rfile.read(size)
-            self.rfile.readline()
-        self.rfile.readline()
+        body = self.rfile.read(int(self.headers["Content-Length"]))
         self._respond(*self.server.create(self.path.partition("?")[0], json.loads(body)))
 
     def do_DELETE(self) -> None:

@@ -204,7 +204,7 @@ def test_hanging_region_is_abandoned(timed_lab, hanging):
 
 
 def test_region_is_not_contacted_for_a_healthy_selection(lab, monkeypatch):
-    monkeypatch.setattr(inspector, "Connection", lambda *_: pytest.fail("the region was contacted"))
+    monkeypatch.setattr(inspector, "Proxy", lambda *_: pytest.fail("the region was contacted"))
     lab.report("shop", health="Healthy")
     assert "is rolled out" in novacron_output(lab.fleet, *SHOP, "--wait")
 

@@ -78,7 +78,7 @@ def team(plane, monkeypatch):
     monkeypatch.setenv("KUBECONFIG", str(plane.kubeconfig))
     cluster = Cluster(ROOT, plane.name, 30)
     yield Team(plane, cluster)
-    cluster.close()
+    cluster.disconnect()
 
 
 def test_quota_is_a_problem_only_below_the_usage_and_within_its_scope(team):

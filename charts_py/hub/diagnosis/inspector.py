@@ -6,18 +6,19 @@ import time
 from collections.abc import Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Final
 
 from charts_py.contract import labels
 from charts_py.contract.argocd.application import IN_CLUSTER
+from charts_py.contract.program.user_error import UserError
 from charts_py.contract.settings.environment import Environment
 from charts_py.hub.application import LiveApplication, RolloutBlocker
-from charts_py.hub.diagnosis.connection import Connection
 from charts_py.hub.diagnosis.read import diagnose, inspected_resources, undiagnosed
 from charts_py.hub.diagnosis.result import Diagnosis
 from charts_py.hub.progress import Rollout
 from charts_py.hub.remedies import find_remedy
-from charts_py.kubectl import REQUEST_TIMEOUT_SECONDS, Kubectl
+from charts_py.kubectl import REQUEST_TIMEOUT_SECONDS, ApiResponse, Kubectl, MissingContextError, Proxy
 
 REFRESH_SECONDS: Final = 10
 """Listing a namespace costs more than polling the hub, so `--wait` does it less often."""
@@ -40,9 +41,18 @@ class _Inspection:
     started: float = field(default_factory=time.monotonic)
     task: Future[None] = field(init=False)
 
-    def run(self, connection: Connection) -> None:
-        for diagnosis in diagnose(self.application, self.context, connection.get):
+    def run(self, connection: Proxy) -> None:
+        for diagnosis in diagnose(self.application, self.context, partial(self._get, connection)):
             self.latest = diagnosis
+
+    def _get(self, connection: Proxy, path: str) -> ApiResponse:
+        try:
+            return connection.send("GET", path)
+        except MissingContextError:
+            raise UserError(
+                f"the kubeconfig has no context {self.context}; add it, or set the region's `context` in the "
+                "fleet file"
+            ) from None
 
     @property
     def age(self) -> float:
@@ -67,7 +77,7 @@ class Inspector:
         self._hub = hub
         self._fleet = fleet
         self._pool = ThreadPoolExecutor(_MAX_INSPECTIONS)
-        self._connections: dict[str, Connection] = {}
+        self._connections: dict[str, Proxy] = {}
         self._inspections: dict[str, _Inspection] = {}
 
     def poll(self, rollouts: Sequence[Rollout]) -> list[Rollout]:
@@ -100,7 +110,7 @@ class Inspector:
             return last
 
         if context not in self._connections:
-            self._connections[context] = Connection(self._hub.program, context)
+            self._connections[context] = Proxy(self._hub.program, context)
         inspection = _Inspection(
             application=application, context=context, previous=last.latest if last else None
         )
