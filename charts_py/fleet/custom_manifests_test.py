@@ -346,7 +346,7 @@ def test_kustomization_is_built_relative_to_the_target_of_a_symlink(fleet: Path)
     (fleet / "manifests/lab/shop").symlink_to("../../.apps/overlay")
     assert identities(fleet) == ["ConfigMap shop/lab-settings"]
     (fleet / ".apps/base/x.yaml").unlink()
-    with pytest.raises(FleetError, match=r"shop/kustomization.yaml: `.*` failed: .*x\.yaml"):
+    with pytest.raises(FleetError, match=r"shop/kustomization.yaml: .* names x\.yaml, but there is no"):
         read_fleet(fleet)
 
 
@@ -358,7 +358,7 @@ def test_build_options_of_a_parent_directory_enable_helm(
     monkeypatch.chdir(fleet)
     kustomization = "helmCharts: [{name: web, releaseName: a, namespace: shop}]"
     write(fleet, {"lab/shop/kustomization.yaml": kustomization, **chart("lab/shop/charts/web")})
-    with pytest.raises(FleetError, match="add `kustomizeBuildOptions: --enable-helm`"):
+    with pytest.raises(FleetError, match=r"lack --enable-helm.* kustomizeBuildOptions"):
         read_fleet(fleet)
     write(fleet, {"lab/.novacron.yaml": "kustomizeBuildOptions: --enable-helm"})
     assert identities(fleet) == ["ConfigMap shop/a-web"]

@@ -1,3 +1,5 @@
+import json
+
 import pytest
 
 from charts_py.fleet import kustomize
@@ -16,3 +18,29 @@ def test_fleet_never_gets_the_empty_secrets_that_stand_in_for_ksops(tools, tmp_p
     commit(tmp_path, files)
     with pytest.raises(kustomize.BuildError, match="needs KSOPS"):
         kustomize.build(tmp_path / "kustomization.yaml", "--enable-helm")
+
+
+def test_base_is_found_through_an_absolute_link_outside_the_repository(tools, tmp_path, monkeypatch):
+    files = {
+        "repository/shop/kustomization.yaml": "resources: [../linked]",
+        "shared/overlay/kustomization.yaml": "{namePrefix: a-, resources: [../base]}",
+        "shared/base/kustomization.yaml": "configMapGenerator: [{name: b, envs: [values]}]",
+        "shared/base/values": "size=1",
+    }
+    for name, content in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(content)
+    (tmp_path / "repository/linked").symlink_to(tmp_path / "shared/overlay")
+    monkeypatch.chdir(tmp_path / "repository")
+    kustomization = tmp_path / "repository/shop/kustomization.yaml"
+
+    assert json.loads(kustomize.build(kustomization))["data"] == {"size": "1"}
+    with kustomize.untrusted(fetch=False), pytest.raises(kustomize.NotBuiltError, match="outside the repo"):
+        kustomize.build(kustomization)
+
+
+def test_build_without_options_has_the_limits_of_the_renderer(tools, tmp_path, monkeypatch):
+    monkeypatch.setattr("charts_py.renderers.sandbox.TIMEOUT_SECONDS", 0)
+    (tmp_path / "kustomization.yaml").write_text("configMapGenerator: [{name: a}]")
+    with pytest.raises(kustomize.BuildError, match="did not finish within 0 seconds"):
+        kustomize.build(tmp_path / "kustomization.yaml")

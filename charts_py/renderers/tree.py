@@ -10,7 +10,7 @@ import tarfile
 import zipfile
 import zlib
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from functools import cache, cached_property
 from pathlib import Path
@@ -224,6 +224,25 @@ def working_tree(root: Path, ignored_paths: Iterable[str] = ()) -> Tree:
         if stat.S_ISDIR(mode) and git_output(root, "ls-files", "--stage", "--", path).startswith(_SUBMODULE)
     ]
     return Tree(modes, lambda path: read_file(f"{root}/{path}"), links, submodules)
+
+
+def referenced_tree(directory: Path, paths: Collection[str]) -> tuple[Path, Tree]:
+    """Return a tree of these absolute paths and their symbolic links, whether or not Git tracks them.
+
+    Its root, which is returned too, is the closest directory that contains `directory` and all the files.
+    """
+    targets = {}
+    for path in map(Path, paths):
+        for link in filter(os.path.islink, (path, *path.parents)):
+            parent = os.path.realpath(link.parent)
+            targets[str(Path(parent, link.name))] = os.path.relpath(os.path.realpath(link), parent)
+    real_paths = {os.path.realpath(path) for path in paths}
+    root = os.path.commonpath([directory, *(Path(each).parent for each in (*real_paths, *targets))])
+    files = [os.path.relpath(path, root) for path in real_paths if path_checks.is_file(Path(path))]
+    links = {os.path.relpath(link, root): os.fsencode(target) for link, target in targets.items()}
+    return Path(root), Tree(
+        [*files, *links], lambda path: links.get(path) or read_file(f"{root}/{path}"), links
+    )
 
 
 def zip_tree(archive: zipfile.ZipFile) -> Tree:
