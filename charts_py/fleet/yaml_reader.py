@@ -17,9 +17,9 @@ import yaml
 from charts_py.contract import accessors
 from charts_py.contract.schema.yaml_scalar import resolve_scalar
 from charts_py.fleet.problem import Problem, SourceFile, quoted
-from charts_py.inputs.complete_yaml import merged_entries
 from charts_py.inputs.positions import Entry, KeyPath, Mark, Node
 from charts_py.inputs.text import decode_text
+from charts_py.inputs.yaml_document import merged_entries
 from charts_py.inputs.yaml_errors import YamlError, explain_syntax_error
 
 MAX_FILE_BYTES: Final = 1024 * 1024

@@ -23,7 +23,7 @@ def parse_objects(content: bytes | None) -> Mapping[ObjectId, Manifest] | None:
     """Return the objects in a file, or None if it contains anything else or contains an object twice."""
     if content is None:
         return {}
-    documents = load_documents(content, share_blocks=True)
+    documents = load_documents(content)
     if any(document.error for document in documents):
         return None
     manifests = [document.value for document in documents if document.value]

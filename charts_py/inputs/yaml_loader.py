@@ -17,11 +17,9 @@ from typing import Any, Final
 import yaml
 
 from charts_py.contract.manifest import MAX_DEPTH
-from charts_py.inputs.complete_yaml import CompleteReader
 from charts_py.inputs.positions import Mark, Node
-from charts_py.inputs.simple_yaml import NextEvent, NotSimpleError, read_simple
 from charts_py.inputs.text import MAX_FILE_BYTES, decode_text
-from charts_py.inputs.yaml_blocks import parse_by_block
+from charts_py.inputs.yaml_document import DocumentReader, NextEvent
 from charts_py.inputs.yaml_errors import DuplicateKeyError, YamlError, explain_syntax_error
 
 __all__ = ["MAX_FILE_BYTES", "Document", "list_items", "load_documents", "load_manifests", "load_value"]
@@ -76,11 +74,8 @@ class Document:
         return mark
 
 
-def load_documents(content: bytes | str, *, share_blocks: bool = False) -> list[Document]:
-    """Return the documents of a file, except for empty ones. An invalid file raises no exception.
-
-    With `share_blocks`, equal blocks of all files are parsed once, and the caller must not modify the values.
-    """
+def load_documents(content: bytes | str) -> list[Document]:
+    """Return the documents of a file, except for empty ones. An invalid file raises no exception."""
     try:
         if len(content) > MAX_FILE_BYTES:
             raise ValueError(f"the file is larger than {MAX_FILE_BYTES >> 20} MiB; split it")
@@ -88,7 +83,7 @@ def load_documents(content: bytes | str, *, share_blocks: bool = False) -> list[
         texts = list(islice(_split(text), MAX_DOCUMENTS + 1))
         if len(texts) > MAX_DOCUMENTS:
             raise ValueError(f"the file has more than {MAX_DOCUMENTS:,} documents; split it")
-        reader = _FileReader(min(MAX_ALIAS_FACTOR * len(text), MAX_ALIAS_BYTES), share_blocks)
+        reader = _FileReader(min(MAX_ALIAS_FACTOR * len(text), MAX_ALIAS_BYTES))
         documents = [reader.read(each, lines_before) for lines_before, each in texts]
     except (ValueError, _TooManyValuesError) as error:
         return [Document(line=1, error=YamlError(str(error)))]
@@ -134,10 +129,9 @@ class _TooManyValuesError(Exception):
 
 @dataclass
 class _FileReader:
-    """Chooses the fastest reader for each document, and applies the limits that the documents share."""
+    """Applies the limits that the documents of a file share."""
 
     alias_bytes_left: int
-    share_blocks: bool
     events_left: int = MAX_EVENTS
 
     def read(self, text: str, lines_before: int) -> Document:
@@ -159,37 +153,25 @@ class _FileReader:
         if text.startswith("---"):
             mark = Mark(lines_before + 1, 4)
             error = YamlError("kubectl allows only a comment after `---`; start a new line", mark)
-        elif (simple := self._read_simple(text)) is not None:
-            line, value = simple
-            return Document(line=lines_before + line, value=value, text=text, lines_before=lines_before)
         else:
             try:
-                return self._read_complete(text, lines_before)
+                return self._read_document(text, lines_before)
             except (YamlError, yaml.YAMLError, UnicodeError) as cause:
                 error = _explain(cause, text, lines_before)
         return Document(line=lines_before + 1, error=error, text=text, lines_before=lines_before)
 
-    def _read_simple(self, text: str) -> tuple[int, Any] | None:
-        if self.share_blocks and (result := parse_by_block(text)) is not None:
-            return result
-        events_before = self.events_left
-        with contextlib.suppress(NotSimpleError, yaml.YAMLError, ValueError):
-            return read_simple(self._events(text), MAX_DEPTH)
-        self.events_left = events_before
-        return None
-
-    def _read_complete(self, text: str, lines_before: int) -> Document:
-        reader = CompleteReader(
+    def _read_document(self, text: str, lines_before: int) -> Document:
+        reader = DocumentReader(
             next_event=self._events(text), lines_before=lines_before, max_alias_bytes=self.alias_bytes_left
         )
         try:
-            root = reader.read()
+            line, value = reader.read()
         finally:
             self.alias_bytes_left -= reader.alias_bytes
         return Document(
-            line=root.mark.line,
+            line=line,
             # The copy keeps a change to one alias from reaching the others.
-            value=json.loads(json.dumps(root.value)) if reader.alias_bytes else root.value,
+            value=json.loads(json.dumps(value)) if reader.alias_bytes else value,
             duplicate_keys=tuple(reader.duplicate_keys),
             ambiguities=tuple(reader.ambiguities),
             text=text,
@@ -256,9 +238,11 @@ def _explain(error: Exception, text: str, lines_before: int) -> YamlError:
 @lru_cache(maxsize=64)
 def _positions(text: str, lines_before: int) -> Node:
     events = yaml.CSafeLoader(text).get_event
-    return CompleteReader(
-        next_event=events, lines_before=lines_before, max_alias_bytes=MAX_ALIAS_BYTES
-    ).read()
+    reader = DocumentReader(
+        next_event=events, lines_before=lines_before, max_alias_bytes=MAX_ALIAS_BYTES, with_positions=True
+    )
+    reader.read()
+    return reader.node
 
 
 def _steps(key: str | int, field: str) -> Iterator[str]:

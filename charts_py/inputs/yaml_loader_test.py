@@ -95,13 +95,17 @@ def test_scalar_has_the_value_that_kubectl_sends(text, value):
     assert repr(load_value(f"a: {text}\n")) == repr({"a": value})
 
 
-def test_fast_paths_give_the_result_of_the_complete_reader(monkeypatch):
-    def results(**options):
-        return [repr(load_documents(text, **options)) for text in random_files(600)]
+def test_positions_have_the_structure_and_values_of_the_document():
+    def plain(node):
+        if isinstance(node.value, dict):
+            return {key: plain(entry.node) for key, entry in node.entries.items()}
+        is_list = isinstance(node.value, list)
+        return [plain(entry.node) for entry in node.entries.values()] if is_list else node.value
 
-    simple, by_block = results(), results(share_blocks=True)
-    monkeypatch.setattr(yaml_loader._FileReader, "_read_simple", lambda *_: None)
-    assert simple == by_block == results()
+    documents = [each for text in random_files(600) for each in load_documents(text) if not each.error]
+    assert len(documents) > 100
+    for document in documents:
+        assert plain(document.positions()) == document.value, document.text
 
 
 def test_invalid_document_does_not_hide_its_neighbors():
@@ -143,7 +147,6 @@ def aliases(first, levels):
     return "\n".join([f"a0: &a0 {first}", *lines, ""])
 
 
-@pytest.mark.parametrize("share_blocks", [False, True])
 @pytest.mark.parametrize(
     ("build", "message"),
     [
@@ -156,12 +159,12 @@ def aliases(first, levels):
         (lambda: b"\0" * (MAX_FILE_BYTES + 1), "larger than 32 MiB"),
     ],
 )
-def test_input_over_a_limit_is_refused(build, message, share_blocks):
-    assert message in load_documents(build(), share_blocks=share_blocks)[-1].error.message
+def test_input_over_a_limit_is_refused(build, message):
+    assert message in load_documents(build())[-1].error.message
 
 
 def test_documents_of_a_file_share_the_limit_on_values():
-    reader = yaml_loader._FileReader(alias_bytes_left=0, share_blocks=False, events_left=15)
+    reader = yaml_loader._FileReader(alias_bytes_left=0, events_left=15)
     assert reader.read("[1, 2, 3]\n", 0).value == [1, 2, 3]
     with pytest.raises(yaml_loader._TooManyValuesError):
         reader.read("[1, 2, 3]\n", 0)

@@ -65,7 +65,7 @@ class Lab:
 
     def sync(self):
         head = self.origin.head
-        # The parser shares equal blocks between all documents in the process.
+        # Equal files share their parsed objects in the process.
         for application in map(deepcopy, read_hub_files(self.fleet.root).applications):
             metadata, source = application["metadata"], application["spec"]["source"]
             if labels.HELD_BY in metadata["annotations"]:

@@ -170,7 +170,7 @@ def container_safeguards_reduced(review: ObjectReview) -> Iterator[Risk]:
     before, after = review.changed_configurations
     for path in (path for path in before if path in after):
         old, new = before[path], after[path]
-        if old is new:
+        if old == new:
             continue
         for probe, consequence in _PROBES.items():
             if value_at(old, probe) and not value_at(new, probe):
