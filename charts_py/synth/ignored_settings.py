@@ -24,13 +24,13 @@ from charts_py.contract.schema.setting import (
     setting_key,
     to_plain_data,
 )
-from charts_py.contract.settings.conditions import Use
 from charts_py.contract.settings.environment import FleetFile
 from charts_py.contract.settings.images import IMAGES
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.problem import Problem
 from charts_py.inputs.positions import KeyPath, Node
 from charts_py.resources.argocd.add_ons import installed_add_ons
+from charts_py.synth.condition_checks import Use, is_met
 
 _MAX_NAMED_REGIONS: Final = 3
 
@@ -126,7 +126,7 @@ def _why_ignored(value: _Value, file: FleetSource) -> _Ignored | None:
         uses = (
             Use(value.setting, value.value, each, file.environment, installed_add_ons) for each in regions
         )
-        remaining = [use.region for use in uses if condition.is_met(use)]
+        remaining = [use.region for use in uses if is_met(condition, use)]
         if not remaining or (condition.in_every_region and len(remaining) < len(regions)):
             affected = [each for each in regions if each not in remaining]
             where = f" in {_names(affected)}" if value.path[0] == "defaults" else ""

@@ -9,13 +9,10 @@ from __future__ import annotations
 
 import dataclasses
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import MISSING, dataclass, field
 from functools import cache
-from typing import TYPE_CHECKING, Any, TypeVar, dataclass_transform
-
-if TYPE_CHECKING:
-    from charts_py.contract.settings.conditions import Use
+from typing import Any, TypeVar, dataclass_transform
 
 _METADATA_KEY = "novacron"
 _ACRONYMS = {"url": "URL", "cidrs": "CIDRs"}
@@ -31,7 +28,6 @@ class Condition:
     """Completes the sentence "It applies only if", in Markdown."""
     fix: str
     """Precedes "or remove the setting" in the warning. Empty if meeting the condition is bad advice."""
-    is_met: Callable[[Use], object]
     includes_default: bool = False
     """Whether writing down the default also gets the warning, because that value asks for something too."""
     in_every_region: bool = False
