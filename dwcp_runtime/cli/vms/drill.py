@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 
 from charts_py.contract import path_checks
 from charts_py.contract.program.command_line import CommandParser
+from charts_py.contract.text_encoding import UndecodableError, decode
 from dwcp_runtime.cli.shared import quantities
 from dwcp_runtime.cli.shared.program import add_options, user_errors
 from dwcp_runtime.cli.vms import drill_exit_codes
@@ -153,11 +154,11 @@ def read_token(path: Path | None) -> str:
     if path is None:
         raise ValueError("--api requires --token-file with a token that has the admin role")
     try:
-        token = path.read_text("utf-8-sig").strip().strip("\"'")
-    except (OSError, UnicodeDecodeError) as error:
-        raise ValueError(
-            f"--token-file {path}: {getattr(error, 'strerror', None) or 'not a text file'}"
-        ) from None
+        token = decode(path.read_bytes()).strip().strip("\"'")
+    except OSError as error:
+        raise ValueError(f"--token-file {path}: {error.strerror}") from None
+    except UndecodableError as error:
+        raise ValueError(f"--token-file {path}: {error}") from None
     if not token or not token.isascii() or not token.isprintable() or " " in token:
         raise ValueError(
             f"--token-file {path} does not contain a token; expected a single word, as printed by "

@@ -16,6 +16,7 @@ from charts_py.contract.processes.commands import TLS_MOUNT
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.exit_code import ExitCode
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.text_encoding import decode
 from dwcp_runtime.cli.shared import exit_codes
 from dwcp_runtime.cli.shared.program import run_async, user_errors
 from dwcp_runtime.cli.shared.target import parse_receiver
@@ -73,7 +74,7 @@ def _run(arguments: argparse.Namespace) -> int:
             "join reads an enrollment bundle from standard input. In the repository with the region's "
             "fleet file, run: novacron host NAME | ssh root@NAME dwcp join"
         )
-    bundle = host_enrollment.parse_bundle(sys.stdin.buffer.read(MAX_BUNDLE_BYTES).decode(errors="replace"))
+    bundle = host_enrollment.parse_bundle(decode(sys.stdin.buffer.read(MAX_BUNDLE_BYTES), "replace"))
     with user_errors(ValueError):
         receiver = parse_receiver(bundle.receiver)
     directory = arguments.tls.absolute()
