@@ -55,7 +55,6 @@ def test_runtime_accepts_aliases_and_durations():
     parser = runtime.build_parser()
     member = parser.parse_args(["consensus", "--bootstrap-grant", "grant", "--acl", "a:read:b"])
     assert (member.founding_grant, member.right) == ("grant", ["a:read:b"])
-    assert parser.parse_args(["operator", "test-restore"]).run is parser.parse_args(["operator", "drill"]).run
     assert parser.parse_args(["network", "--grace", "2m"]).grace == 120
 
 

@@ -62,7 +62,6 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
         _run_drill,
         example=f"{_COMMAND} drill --server https://127.0.0.1:6443 --account account",
         exit_codes=exit_codes.DRILL,
-        aliases=["test-restore"],
     )
     _add_server_arguments(drill)
     role_process.add_log_argument(drill)
