@@ -44,7 +44,7 @@ def test_region_app_reports_a_bad_patch_unless_the_fleet_waives_it(tmp_path):
 
 def test_standalone_postgresql_has_the_pods_that_its_operator_creates():
     region = Region(
-        environment="lab", name="a", cluster="a", version="3.6.0", postgresql=settings.Postgresql()
+        environment="lab", name="a", cluster="a", version="3.7.0", postgresql=settings.Postgresql()
     )
     app = cdk8s.App()
     database = Postgresql(cdk8s.Chart(app, "platform"), "database", region=region)

@@ -8,5 +8,5 @@ from charts_py.contract.region import Region
 def lab(**settings: Any) -> Region:
     """Return a small region that has default values for everything except `settings`."""
     return Region(
-        **{"environment": "lab", "name": "lab-1", "cluster": "lab-1", "version": "3.0.0", **settings}
+        **{"environment": "lab", "name": "lab-1", "cluster": "lab-1", "version": "3.7.0", **settings}
     )

@@ -129,7 +129,7 @@ async def _wait_for_replicas(client: KubeClient, replicas: int) -> None:
 
 
 def cluster_manifest(name: str, *regions: dict[str, Any]) -> dict[str, Any]:
-    return CLUSTERS.manifest(name, spec={"version": "3.0.0", "regions": list(regions)})
+    return CLUSTERS.manifest(name, spec={"version": "3.7.0", "regions": list(regions)})
 
 
 def _single_region_cluster(replicas: int) -> dict[str, Any]:

@@ -73,7 +73,7 @@ def _applications(namespace: str, team: str) -> list[Manifest]:
     layers = []
     for position in range(REGIONS):
         name = f"region-{position}"
-        region = Region(environment="bench", name=name, cluster=name, version="3.0.0", position=position)
+        region = Region(environment="bench", name=name, cluster=name, version="3.7.0", position=position)
         destination = Destination.named(name)
         layers.append(
             RegionLayer(

@@ -18,7 +18,7 @@ from charts_py import (
     render,
 )
 
-PLAIN = Region(environment="lab", name="lab-1", cluster="lab-1", version="1.4.0")
+PLAIN = Region(environment="lab", name="lab-1", cluster="lab-1", version="3.7.0")
 INJECT = "sidecar.istio.io/inject"
 
 

@@ -10,7 +10,7 @@ from charts_py.charts._jsii import cdk8s
 
 pytestmark = pytest.mark.filterwarnings("error::UserWarning")
 
-REGION = Region(environment="lab", name="a", cluster="a", version="3.6.0")
+REGION = Region(environment="lab", name="a", cluster="a", version="3.7.0")
 OPTIONAL = [
     *("Access", "Backup", "Dashboards", "Dns", "Drill", "FederatedApi", "ImagePolicy", "Mesh", "Monitoring"),
     *("Nodes", "Postgresql", "Redis", "Secrets", "StorageClasses", "Traces"),
@@ -31,7 +31,7 @@ def test_empty_construct_warns_with_settings_that_enable_it(name, tmp_path, monk
 
     fleet = {
         "environment": "lab",
-        "version": "3.6.0",
+        "version": "3.7.0",
         "regions": [{"name": "eu-west-1"}, {"name": "us-east-1"}],
     }
     fleet["defaults"] = yaml.safe_load(f"{{{advice}}}")

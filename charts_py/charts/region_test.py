@@ -22,7 +22,7 @@ from charts_py.charts.component import BuiltIn
 from charts_py.resources import region_layers
 
 ROOT = Path(__file__).parents[2]
-REGION = Region(environment="lab", name="lab-1", cluster="lab-1", version="1.4.0")
+REGION = Region(environment="lab", name="lab-1", cluster="lab-1", version="3.7.0")
 PUBLIC = [getattr(charts_py, name) for name in charts_py.__all__]
 CONSTRUCTS = [each for each in PUBLIC if isinstance(each, type) and "NAME" in vars(each)]
 

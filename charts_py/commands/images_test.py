@@ -72,7 +72,7 @@ def configure(fleet, environment="production", **changes):
 def test_publish_uses_the_available_builder_and_pins_the_images(fleet, programs, push, flat, name):
     install(fleet, *programs)
     install(fleet, "podman", failing="info")
-    configure(fleet, version="3.5.0", images={"flat": flat})
+    configure(fleet, version="3.7.0", images={"flat": flat})
     novacron_output(fleet, *PUBLISH)
     assert f"{push}{REGISTRY}/{name}:{VERSION}\n" in calls(fleet)
     assert settings(fleet)["version"] == VERSION

@@ -52,7 +52,7 @@ def test_context_and_node_architecture_are_recorded(tmp_path, architectures, exp
     nodes = [{"metadata": {"labels": {"kubernetes.io/arch": each}}} for each in architectures]
     context = "arn:aws:eks:eu-west-1:123456789012:cluster/one"
     target = Target(context=context, responses={NODES_PATH: {"items": nodes}})
-    files = starter_files(environment="lab", region="one", version="3.5.0", requirement="", target=target)
+    files = starter_files(environment="lab", region="one", version="3.7.0", requirement="", target=target)
     (tmp_path / "lab.yaml").write_text(files["fleet/lab.yaml"])
 
     (region,) = read_fleet(tmp_path)[0].regions
@@ -126,7 +126,7 @@ def test_new_fleet_gets_the_newest_kubernetes_that_all_add_ons_support(tmp_path,
 
 def test_existing_fleet_without_a_version_keeps_kubernetes_1_37(tmp_path):
     (tmp_path / "fleet").mkdir()
-    (tmp_path / "fleet/lab.yaml").write_text("environment: lab\nversion: 3.5.0\nregions: [{name: one}]\n")
+    (tmp_path / "fleet/lab.yaml").write_text("environment: lab\nversion: 3.7.0\nregions: [{name: one}]\n")
     assert init(tmp_path).regions[0].kubernetes == "1.37"
 
 

@@ -14,6 +14,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.schema.patterns import IMAGE_REGISTRY, SEMVER
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.settings.images import ImagePin, Images
+from charts_py.contract.supported_versions import is_unsupported, is_unsupported_image, unsupported_message
 from charts_py.contract.version import VERSION
 from charts_py.fleet.read import read_regions
 from charts_py.output.canonical import to_yaml
@@ -69,7 +70,11 @@ def _hub_region(arguments: argparse.Namespace) -> Region:
         # A digest belongs to the fleet's version, and would override any other tag.
         images = images if version in (None, fleet_version) else replace(images, operator=ImagePin())
         version = version or fleet_version
-    return Region(environment="hub", name="hub", cluster="hub", version=version or VERSION, images=images)
+    region = Region(environment="hub", name="hub", cluster="hub", version=version or VERSION, images=images)
+    image = region.image("operator")
+    if is_unsupported(region.version) or is_unsupported_image(image):
+        raise UserError(f"{unsupported_message(image)}; pass --tag {VERSION}")
+    return region
 
 
 def _fleet_images(fleet_dir: Path) -> tuple[Images, str]:
@@ -105,5 +110,5 @@ def _parse_registry(text: str) -> str:
 
 def _parse_version(text: str) -> str:
     if not matches(SEMVER, text):
-        raise argparse.ArgumentTypeError(f"{text!r} is not a valid version; expected a version such as 3.1.0")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a valid version; expected a version such as 3.7.0")
     return text

@@ -7,7 +7,7 @@ from charts_py.cli import main
 DIGEST = "sha256:" + "5e" * 32
 FLEET = """\
 environment: {name}
-version: 3.1.0
+version: 3.8.0
 images: {images}
 regions: [{{name: one}}]
 """
@@ -32,8 +32,8 @@ def test_deployment_requires_an_explicit_registry(tmp_path: Path, capsys: pytest
     assert (code, "Pass --registry" in output) == (2, True)
     write_fleet(tmp_path, "lab", "{}")
     assert run_operator(capsys, *root_args)[0] == 2
-    result = run_operator(capsys, *root_args, "--registry", "ghcr.io/acme", "--tag", "3.0.0")
-    assert result == (0, "ghcr.io/acme/novacron/operator:3.0.0")
+    result = run_operator(capsys, *root_args, "--registry", "ghcr.io/acme", "--tag", "3.7.0")
+    assert result == (0, "ghcr.io/acme/novacron/operator:3.7.0")
 
 
 def test_deployment_takes_registry_and_digest_from_fleet_if_all_regions_agree(
@@ -41,8 +41,8 @@ def test_deployment_takes_registry_and_digest_from_fleet_if_all_regions_agree(
 ) -> None:
     root_args = ("--root", str(tmp_path))
     write_fleet(tmp_path, "lab", f"{{registry: ghcr.io/acme, operator: {{digest: '{DIGEST}'}}}}")
-    assert run_operator(capsys, *root_args) == (0, f"ghcr.io/acme/novacron/operator:3.1.0@{DIGEST}")
-    assert run_operator(capsys, *root_args, "--tag", "3.2.0") == (0, "ghcr.io/acme/novacron/operator:3.2.0")
+    assert run_operator(capsys, *root_args) == (0, f"ghcr.io/acme/novacron/operator:3.8.0@{DIGEST}")
+    assert run_operator(capsys, *root_args, "--tag", "3.9.0") == (0, "ghcr.io/acme/novacron/operator:3.9.0")
     write_fleet(tmp_path, "other", "{registry: ghcr.io/other}")
     code, output = run_operator(capsys, *root_args)
     assert (code, "use different images" in output) == (2, True)

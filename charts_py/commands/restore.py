@@ -19,7 +19,9 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.fleet import find_region
 from charts_py.fleet.find_region import LocatedRegion
+from charts_py.fleet.problem import format_path
 from charts_py.fleet.read import read_fleet
+from charts_py.fleet.version_rules import version_findings
 from charts_py.resources.backup.restore import Loss
 from charts_py.restore import operations, steps
 from charts_py.restore.cluster import Cluster
@@ -283,6 +285,11 @@ def _parts(arguments: argparse.Namespace, skipped: Sequence[str] = ()) -> tuple[
 def _cluster(arguments: argparse.Namespace, target: Region) -> Cluster:
     if arguments.timeout < 1:
         raise UserError(f"--timeout {arguments.timeout}: expected a positive number of seconds")
+    # These commands run programs in the target's pods. The backup can be from any version.
+    if arguments.restore_command in ("run", "undo", "switch"):
+        for finding in version_findings(target):
+            setting = f"{target.path}: {format_path(finding.path)}"
+            raise UserError(f"{setting}: {finding.message}, and deploy that version first")
     kubectl = contexts.for_region(arguments.root, target, arguments.context)
     if arguments.restore_command != "volumes":
         contexts.confirm_region(arguments.root, target, kubectl)

@@ -7,7 +7,7 @@ from charts_py.cli import main
 
 FLEET = """
 environment: lab
-version: 3.0.0
+version: 3.7.0
 defaults:
   pods: {imagePullSecrets: [registry]}
   secrets: {aws: {region: eu-west-1}}
@@ -62,7 +62,7 @@ def test_two_secret_stores_in_one_region_are_rejected(root: Path, capsys: pytest
 
 ADD_ON_FLEET = """
 environment: lab
-version: 3.6.0
+version: 3.7.0
 argocd: {mode: hub, repoURL: "https://git.example.com/fleet.git"}
 defaults:
   backup: {enabled: true, bucket: {name: backups, region: eu-west-1}}

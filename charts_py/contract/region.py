@@ -30,7 +30,7 @@ from charts_py.contract.settings.checks import Checks
 from charts_py.contract.settings.cluster_region import ClusterRegion
 from charts_py.contract.settings.databases import Archive, Postgresql, Redis
 from charts_py.contract.settings.dwcp import Dwcp, Host, Peer
-from charts_py.contract.settings.images import ImagePin, Images
+from charts_py.contract.settings.images import Images
 from charts_py.contract.settings.nodes import Nodes
 from charts_py.contract.settings.platform import (
     Access,
@@ -52,7 +52,6 @@ from charts_py.contract.settings.platform import (
 from charts_py.contract.settings.vms import ProtectedVms
 from charts_py.contract.settings.workloads import Agent, Api, Consensus, Store
 from charts_py.contract.third_party import DEFAULT_KUBERNETES, WITHOUT_MUTATING_POLICIES
-from charts_py.contract.version_order import version_numbers
 
 
 def _azure_rule(key: str) -> CelRule:
@@ -397,15 +396,3 @@ def local_archive(region: Region) -> Archive | None:
         rebuilds=region.postgresql.rebuilds,
         upgraded_to=region.postgresql.upgraded_to,
     )
-
-
-def operator_restarts_members(region: Region) -> bool:
-    """Return whether the operator's image replaces outdated etcd pods, as it does from version 3.6."""
-    return image_version(region, region.images.operator) >= (3, 6)
-
-
-def image_version(region: Region, pin: ImagePin) -> tuple[int, ...]:
-    """Return the NovaCron version of one of the region's images."""
-    tag = version_numbers(pin.tag or "")
-    # A tag such as a commit or a build number says nothing about the version.
-    return tag if len(tag) >= 3 else version_numbers(region.version)

@@ -23,9 +23,9 @@ from charts_py.fleet.coercion import coerce_types
 from charts_py.fleet.file_rules import cross_region_findings, file_findings
 from charts_py.fleet.fleet_schema import fleet_file_schema
 from charts_py.fleet.layer_rules import layer_findings
-from charts_py.fleet.merge import build_environment, merged_settings, setting_path
+from charts_py.fleet.merge import build_environment, merged_settings
 from charts_py.fleet.problem import Problem, SourceFile
-from charts_py.fleet.runtime_rules import runtime_findings, version_findings
+from charts_py.fleet.runtime_rules import runtime_findings
 from charts_py.fleet.schema_problems import describe_node, find_schema_problems
 from charts_py.fleet.settings_rules import BrokenRule, settings_findings
 from charts_py.fleet.yaml_reader import YamlDocument
@@ -81,13 +81,7 @@ def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Pro
     if problems:
         return tuple(_deduplicate(problems))
 
-    valid = FleetSource(source=source, root=root, environment=build_environment(root.value, settings))
-    too_old = tuple(
-        valid.problem(setting_path(root, region.position, finding.path), finding.message)
-        for region in valid.environment.regions
-        for finding in version_findings(region)
-    )
-    return too_old or valid
+    return FleetSource(source=source, root=root, environment=build_environment(root.value, settings))
 
 
 def _not_yet_reported(problems: Iterable[Problem], document: YamlDocument) -> list[Problem]:

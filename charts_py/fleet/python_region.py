@@ -20,6 +20,7 @@ from charts_py.fleet.problem import format_path
 from charts_py.fleet.runtime_rules import region_runtime_findings
 from charts_py.fleet.schema_problems import describe_pattern
 from charts_py.fleet.settings_rules import settings_findings
+from charts_py.fleet.version_rules import version_findings
 from charts_py.inputs.positions import KeyPath
 
 
@@ -53,7 +54,11 @@ def validate_region(region: Region) -> None:
             for each in iter_violations(_schema(), data | {"environment": region.environment})
         ]
     if not problems:
-        findings = [*region_runtime_findings(region), *settings_findings(load(FleetRegion, data))]
+        findings = [
+            *version_findings(region),
+            *region_runtime_findings(region),
+            *settings_findings(load(FleetRegion, data)),
+        ]
         problems = [(finding.path, finding.message) for finding in findings]
     if problems:
         lines = (f"\n  {format_path(path) or 'region'}: {message}" for path, message in problems)

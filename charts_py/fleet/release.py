@@ -9,6 +9,8 @@ from charts_py.contract.accessors import mapping
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.settings.images import IMAGES
+from charts_py.contract.supported_versions import is_unsupported, unsupported_message
+from charts_py.contract.version import VERSION
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.inputs.positions import KeyPath
@@ -63,9 +65,13 @@ def release_values(file: FleetSource, release: PlatformRelease) -> dict[KeyPath,
     """Return the values to set in a fleet file to deploy `release`, by path.
 
     Raises:
+        UserError: The release is too old.
         FleetError: The file pins a digest that the release does not replace. The digest would take precedence
             over the new version, so the old build would keep running.
     """
+    if is_unsupported(release.version):
+        raise UserError(f"{unsupported_message(release.version)}; release a newer version, such as {VERSION}")
+
     updates: dict[KeyPath, str] = {("version",): release.version}
     if release.registry is not None:
         updates["images", "registry"] = release.registry

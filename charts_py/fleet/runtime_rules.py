@@ -1,4 +1,4 @@
-"""Validation rules for the settings that need NovaCron's own workloads, or a recent version of them."""
+"""Validation rules for the settings that need NovaCron's own workloads."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from functools import cache
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, sequence, value_at
-from charts_py.contract.region import FleetSettings, Region, image_version
+from charts_py.contract.region import FleetSettings, Region
 from charts_py.contract.schema.setting import setting_keys, to_plain_data
 from charts_py.contract.settings.add_ons import DEPENDENCIES
 from charts_py.contract.settings.additions import PodAdditions, Pods
@@ -111,24 +111,9 @@ def add_on_findings(
         yield BrokenRule((*location, "addOns", add_on), message)
 
 
-_MESH_RIGHTS_SINCE: Final = (3, 7, 0)
-
-
-def version_findings(region: Region) -> Iterator[BrokenRule]:
-    """Yield the settings of a region that its images are too old to apply."""
-    if region.has_mesh_rights and image_version(region, region.images.consensus) < _MESH_RIGHTS_SINCE:
-        message = (
-            f"the etcd members in {region.name} run {region.image('consensus')}, which cannot identify "
-            f"clients in a mesh; use version {'.'.join(map(str, _MESH_RIGHTS_SINCE))} or later, or set "
-            "consensus.rightsInMesh to false in that region"
-        )
-        yield BrokenRule(("consensus", "rightsInMesh"), message)
-
-
 def region_runtime_findings(region: Region) -> Iterator[BrokenRule]:
     """Yield the findings of a region that was built in Python, where only a changed value shows a setting."""
     if region.runtime:
-        yield from version_findings(region)
         return
     settings = to_plain_data(region)
     defaults = to_plain_data(FleetSettings())

@@ -2,7 +2,6 @@ import pytest
 
 from charts_py.contract.region import Region
 from charts_py.contract.settings.databases import Postgresql
-from charts_py.contract.version import VERSION
 from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.python_region import RegionError, validate_region
 from charts_py.fleet.yaml_reader import read_yaml
@@ -66,16 +65,3 @@ def test_region_built_in_python_follows_the_same_rule():
     validate_region(Region(**identity))
     with pytest.raises(RegionError, match="postgresql: this setting configures NovaCron's runtime"):
         validate_region(Region(**identity, postgresql=Postgresql()))
-
-
-@pytest.mark.parametrize("old", ["version: 3.6.0", "images: {consensus: {tag: 3.6.0}}"])
-def test_rights_in_a_mesh_are_rejected_for_members_that_cannot_enforce_them(old):
-    text = (
-        f"environment: lab\nversion: {VERSION}\n"
-        "defaults: {serviceMesh: {enabled: true}, consensus: {rightsInMesh: true, rights: []}}\n"
-        f"regions: [{{name: a}}, {{name: b, {old}}}]"
-    )
-    (headline,) = headlines(text)
-    assert "defaults.consensus.rightsInMesh: the etcd members in b run novacron/consensus:3.6.0" in headline
-    assert isinstance(check(text.replace(old, f"{old}, consensus: {{rightsInMesh: false}}")), FleetSource)
-    assert isinstance(check(text.replace("enabled: true", "enabled: false")), FleetSource)

@@ -95,7 +95,7 @@ def test_every_region_stays_within_its_min_and_max_replicas():
 
 FLEET = """\
 environment: lab
-version: 3.0.0
+version: 3.7.0
 argocd: {mode: hub, repoURL: 'https://git.example/fleet.git'}
 defaults: {federation: {karmada: karmada}}
 regions:
@@ -168,7 +168,7 @@ def test_region_has_its_own_pod_template_before_its_own_policy_is_synced():
 
 def test_new_version_reaches_a_later_region_only_with_its_own_policy():
     _, old_second = environment().regions
-    first, second = environment(FLEET.replace("3.0.0", "3.1.0")).regions
+    first, second = environment(FLEET.replace("3.7.0", "3.8.0")).regions
     for synced in (old_second, second):
         objects = [*federation.manifests(first), *federation.manifests(synced)]
         assert propagated(objects, "a") == unfederated(synced)

@@ -1,7 +1,4 @@
-"""Rebuild the etcd cluster from the tested snapshot, or return it to its previous volumes.
-
-The commands that run in pods also exist in the images of earlier releases.
-"""
+"""Rebuild the etcd cluster from the tested snapshot, or return it to its previous volumes."""
 
 from __future__ import annotations
 
@@ -159,11 +156,11 @@ def _verify_keys(recovery: Recovery) -> None:
     container = snapshot.backup_container(recovery.owner, names.NAMESPACE)
     cluster.execute(container, *SAVE_COMMAND)
     live = cluster.execute_json(container, *REHEARSE_COMMAND)
-    count = live.get("permanent_keys")
-    if count is None or progress.keys is None:
+    count = live["permanent_keys"]
+    if progress.keys is None:
         recovery.record_check(
-            f"etcd started from {progress.snapshot} and has {live['keys']} keys (not "
-            f"compared: an image predates 3.4)"
+            f"etcd started from {progress.snapshot} and has {live['keys']} keys (not compared: the stored "
+            "progress has no count)"
         )
         return
     comparison = f"etcd has {count} keys without a lease, and the backup has {progress.keys}"

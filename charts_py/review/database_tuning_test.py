@@ -9,7 +9,7 @@ from tests.fakes.reviewed_change import manifest, verdicts
 
 FLEET = """
 environment: lab
-version: 3.6.0
+version: 3.7.0
 defaults:
   security: {certificates: cert-manager, issuer: {name: ca}}
   %s: {configuration: {%s}}

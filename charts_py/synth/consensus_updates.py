@@ -24,7 +24,7 @@ from charts_py.synth.config_checksums import json_digest
 def with_customized_rolling_update(objects: Sequence[PlacedObject]) -> list[PlacedObject]:
     """Leave the etcd pods to Kubernetes if a patch or the user's app sets `rollingUpdate`.
 
-    Before 3.6, such a patch did not have to name the type. The API server rejects it with `OnDelete`.
+    The patch does not have to name the type, but the API server rejects `rollingUpdate` with `OnDelete`.
     """
     result = list(objects)
     for position, placed in enumerate(objects):

@@ -20,26 +20,17 @@ def region_spec(region, **patch):
 
 
 def test_only_a_patch_of_the_pod_template_changes_the_region():
-    region = lab(version="3.6.0")
+    region = lab()
     assert region_spec(region, template={"spec": {"nodeSelector": {"disk": "ssd"}}}) != region_spec(region)
     assert region_spec(region, minReadySeconds=20) == region_spec(region)
 
 
-@pytest.mark.parametrize(
-    ("version", "tag", "expected"),
-    [
-        ("3.5.0", None, False),
-        ("3.6.0-rc.1", None, True),
-        ("3.10.0", "nightly", True),
-        ("3.6.0", "3.5.0", False),
-        ("3.5.0", "3.6.0", True),
-    ],
-)
-def test_strategy_permissions_and_checksum_follow_the_operator_image(version, tag, expected):
-    region = lab(version=version, images=Images(operator=ImagePin(tag=tag)))
-    assert any(map(is_updated_by_operator, consensus.manifests(region))) == expected
-    assert ("pods/eviction" in str(operator.manifests(region))) == expected
-    assert bool(region_spec(region)["monitoring"]["labels"]) == expected
+@pytest.mark.parametrize("tag", [None, "nightly", "1.2.3"])
+def test_operator_updates_the_members_whatever_its_tag(tag):
+    region = lab(images=Images(operator=ImagePin(tag=tag)))
+    assert any(map(is_updated_by_operator, consensus.manifests(region)))
+    assert "pods/eviction" in str(operator.manifests(region))
+    assert region_spec(region)["monitoring"]["labels"]
 
 
 @pytest.mark.slow

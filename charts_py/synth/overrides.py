@@ -8,10 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import Final
 
+from charts_py.contract import labels, names
+from charts_py.contract.accessors import mapping, text
 from charts_py.contract.deletion_protection import lacks_prune_option
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import is_moved_copy
+from charts_py.contract.supported_versions import is_unsupported, is_unsupported_image, unsupported_message
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.override_files import override_problem
 from charts_py.fleet.problem import FleetError, Problem
@@ -19,8 +23,13 @@ from charts_py.inputs import git
 from charts_py.output.file_names import identity_of_file
 from charts_py.resources.argocd.deployed import Deployed
 from charts_py.resources.argocd.layers import PinnedContent, RegionLayer
+from charts_py.resources.team_images import container_images
 from charts_py.synth.generated_version import Version, read_commit
 from charts_py.validation.checks.synced_objects import undeclared_message
+
+_RUNTIME_WORKLOADS: Final = frozenset(
+    [names.API, names.CONSENSUS, names.CONSENSUS_BACKUP, names.DWCP, names.DWCP_STORE, names.OPERATOR]
+)
 
 
 class OverrideError(FleetError):
@@ -42,7 +51,27 @@ def commit_problem(root: Path, revision: str, directory: str, commit: str) -> st
 def _directory_problem(root: Path, directory: str, commit: str) -> str | None:
     if not git.git_paths(root, "ls-tree", "--name-only", commit, "--", f"{directory}/"):
         return f"commit {commit} has no directory {directory}; choose a commit that deploys this layer there"
+    if old := next(_unsupported_releases(root, directory, commit), None):
+        return f"at commit {commit}, {unsupported_message(old)}; choose a newer commit"
     return None
+
+
+def _unsupported_releases(root: Path, directory: str, commit: str) -> Iterator[str]:
+    """Yield each unsupported image or version that NovaCron's own workloads in `directory` would run."""
+    version = read_commit(root.absolute(), commit)
+    paths = []
+    for path in sorted(version.paths):
+        identity = identity_of_file(path) if path.startswith(f"{directory}/") else None
+        if identity is not None and identity.name in _RUNTIME_WORKLOADS:
+            paths.append(path)
+
+    for _, manifest in version.objects(paths):
+        yield from filter(is_unsupported_image, container_images(manifest))
+        own_labels = mapping(manifest, "metadata", "labels")
+        # The tag can be a commit or a build number, but the label is always the region's version.
+        release = text(own_labels, labels.VERSION)
+        if own_labels.get(labels.MANAGED_BY_KEY) == labels.MANAGED_BY and is_unsupported(release):
+            yield f"version {release}"
 
 
 def _history_problem(root: Path, revision: str, commit: str) -> str | None:

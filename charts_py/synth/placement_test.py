@@ -10,7 +10,7 @@ def config_map(name):
 
 def place(tmp_path, objects, *, generated=False, **settings):
     """Place the objects of an app, which are given by construct path. NovaCron built `generated` ones."""
-    app = RegionApp(Region(environment="lab", name="lab-1", cluster="lab-1", version="1.4.0", **settings))
+    app = RegionApp(Region(environment="lab", name="lab-1", cluster="lab-1", version="3.7.0", **settings))
     synthesized = [
         Synthesized(path, manifest, manifest if generated else None) for path, manifest in objects.items()
     ]

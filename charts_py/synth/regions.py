@@ -8,8 +8,10 @@ from pathlib import Path
 
 from charts_py.contract.region import Region
 from charts_py.contract.repository import SCHEMAS
+from charts_py.fleet.problem import FleetError
 from charts_py.fleet.python_region import RegionError, mark_valid
-from charts_py.fleet.read import read_regions
+from charts_py.fleet.read import read_sources
+from charts_py.fleet.version_rules import version_problems
 from charts_py.validation.schemas.check import SchemaCheck
 
 
@@ -47,8 +49,11 @@ def load_regions(root: str | os.PathLike[str] = ".") -> list[Region]:
     Raises:
         FleetError: A fleet file is not valid.
     """
+    sources = read_sources(Path(root) / "fleet")
+    if problems := version_problems(sources):
+        raise FleetError(problems)
     schemas = SchemaCheck(Path(root) / SCHEMAS)
-    return [prepare_region(region, schemas) for region in read_regions(Path(root) / "fleet")]
+    return [prepare_region(region, schemas) for file in sources for region in file.environment.regions]
 
 
 def prepare_region(region: Region, schemas: SchemaCheck) -> Region:

@@ -11,7 +11,7 @@ from charts_py.contract.schema.json_schema import field_types
 from charts_py.fleet.python_region import RegionError, validate_region
 
 ROOT = Path(__file__).parents[2]
-REGION = Region(environment="lab", name="lab-1", cluster="lab-1", version="1.4.0")
+REGION = Region(environment="lab", name="lab-1", cluster="lab-1", version="3.7.0")
 
 
 def test_regions_from_fleet_files_are_valid_as_python_objects():

@@ -21,6 +21,7 @@ from charts_py.fleet.databases.warnings import database_warnings
 from charts_py.fleet.empty_keys import empty_key_warnings
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.fleet.read import read_for_environment, read_sources
+from charts_py.fleet.version_rules import version_problems
 from charts_py.generated_files.override_change import validation_date
 from charts_py.inputs.git import path_in_git_repository
 from charts_py.output import generator_version
@@ -72,11 +73,7 @@ def run_pipeline(
     create_editor_schema(request.root)
 
     fleet = request.root / "fleet"
-    sources, unusable = (
-        (read_sources(fleet), ())
-        if request.environment is None
-        else read_for_environment(fleet, request.environment)
-    )
+    sources, unusable = _read_supported(fleet, request.environment)
     check_shared_add_ons(sources)
     environments = [_with_argocd_folder(file.environment, request.root) for file in sources]
     committed = Committed()
@@ -145,6 +142,22 @@ def _with_argocd_folder(environment: Environment, root: Path) -> Environment:
     if environment.argocd.folder is not None:
         return environment
     return replace(environment, argocd=replace(environment.argocd, folder=path_in_git_repository(root)))
+
+
+def _read_supported(
+    fleet: Path, environment: str | None
+) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
+    """Return the environments that can be generated, and the problems of the others.
+
+    Only a run for one environment tolerates problems, and only in the others.
+    """
+    sources, unusable = (
+        (read_sources(fleet), ()) if environment is None else read_for_environment(fleet, environment)
+    )
+    if problems := version_problems(file for file in sources if environment in (None, file.environment.name)):
+        raise FleetError(problems)
+    supported = tuple(file for file in sources if not version_problems([file]))
+    return supported, (*unusable, *version_problems(sources))
 
 
 def _build(

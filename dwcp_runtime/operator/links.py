@@ -7,7 +7,7 @@ from typing import Any, Final
 from charts_py.contract import names
 from dwcp_runtime.operator.caches import Caches
 from dwcp_runtime.operator.decisions.link_report import parse_links, stabilize_links, unknown_links
-from dwcp_runtime.operator.decisions.region_status import has_store
+from dwcp_runtime.operator.decisions.region_status import has_dwcp
 from dwcp_runtime.operator.kube.kind import PODS
 from dwcp_runtime.operator.pod_client import PodClient, PodError
 
@@ -36,7 +36,7 @@ class LinkMonitor:
         previous = self.entries
         if previous is None:
             previous = (region.get("status") or {}).get("links") or []
-        if not has_store(region["spec"]):
+        if not has_dwcp(region["spec"]):
             self.entries = []
             return POLL_INTERVAL_SECONDS
         pod_list = await self._caches.kube.get(PODS.path, {"fieldSelector": f"metadata.name={_STORE_POD}"})

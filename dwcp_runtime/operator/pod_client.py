@@ -58,8 +58,8 @@ class PodClient:
         body, endpoint = json.dumps({"voters": voters}).encode(), _member_address(pod)
         status, content = await self._request("POST", endpoint, http_paths.CONSENSUS_MEMBERS, body)
         if status == HTTPStatus.FORBIDDEN:
-            # TLS is only the second attempt, because older members and members in a service mesh accept plain
-            # HTTP and do not speak TLS on this port.
+            # TLS is only the second attempt, because members in a service mesh accept plain HTTP and do not
+            # speak TLS on this port.
             context = await self._load_tls_context()
             status, content = await self._request(
                 "POST", endpoint, http_paths.CONSENSUS_MEMBERS, body, context

@@ -71,7 +71,7 @@ class StatusReconciler:
         if region is None:
             return
         caches.set_watching(caches.rollout, enabled=region_status.has_rollout(region))
-        if region_status.has_store(region["spec"]):
+        if region_status.has_dwcp(region["spec"]):
             caches.set_watching(caches.store)
 
     async def _write_region_statuses(self, now: float) -> float | None:

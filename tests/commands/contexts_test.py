@@ -31,7 +31,7 @@ long = pytest.mark.long(seconds=10)
 def write_fleet(root, first, environment="lab", **argocd):
     fleet = {
         "environment": environment,
-        "version": "3.5.0",
+        "version": "3.7.0",
         "argocd": {"mode": "hub", "repoURL": "https://git.example.com/fleet.git", **argocd},
         "defaults": {
             "monitoring": {"prometheus": True},

@@ -16,7 +16,7 @@ def fleet(tmp_path, monkeypatch):
     (tmp_path / "fleet").mkdir()
 
     def write(staging, production="images: {registry: production.example}\n" + ONE):
-        for name, version, text in (("staging", "3.1.0", staging), ("production", "3.0.0", production)):
+        for name, version, text in (("staging", "3.8.0", staging), ("production", "3.7.0", production)):
             (tmp_path / f"fleet/{name}.yaml").write_text(f"environment: {name}\nversion: {version}\n{text}")
         return tmp_path / "fleet"
 
@@ -31,8 +31,8 @@ def test_version_and_digests_are_promoted_and_the_registry_stays(fleet, capsys):
     directory = fleet(PINNED + ONE)
     before = (directory / "staging.yaml").read_bytes()
     assert main(["release", "--from", "staging"]) == 0
-    assert production(directory).image("api") == f"production.example/novacron/api:3.1.0@{NEW}"
-    assert production(directory).image("operator") == "production.example/novacron/operator:3.1.0"
+    assert production(directory).image("api") == f"production.example/novacron/api:3.8.0@{NEW}"
+    assert production(directory).image("operator") == "production.example/novacron/operator:3.8.0"
     assert (directory / "staging.yaml").read_bytes() == before
     assert "staging has no digest for consensus, dwcp-network, operator" in capsys.readouterr().err
 
@@ -40,11 +40,11 @@ def test_version_and_digests_are_promoted_and_the_registry_stays(fleet, capsys):
 @pytest.mark.parametrize(
     ("staging", "image"),
     [
-        (PINNED + "regions: [{name: a, version: 3.2.0}]\n", "api:3.2.0"),
-        (f"regions: [{{name: a, images: {{api: {{digest: '{NEW}'}}}}}}]\n", f"api:3.1.0@{NEW}"),
+        (PINNED + "regions: [{name: a, version: 3.9.0}]\n", "api:3.9.0"),
+        (f"regions: [{{name: a, images: {{api: {{digest: '{NEW}'}}}}}}]\n", f"api:3.8.0@{NEW}"),
         ("images: {api: {tag: hotfix}}\n" + ONE, "api:hotfix"),
         ("images: {api: {tag: '1.10'}}\n" + ONE, "api:1.10"),
-        (f"images: {{version: 3.0.5, api: {{digest: '{OLD}'}}}}\n" + ONE, "api:3.1.0"),
+        (f"images: {{version: 3.7.5, api: {{digest: '{OLD}'}}}}\n" + ONE, "api:3.8.0"),
     ],
 )
 def test_promotion_takes_what_the_regions_really_run(fleet, staging, image):
@@ -56,13 +56,13 @@ def test_promotion_takes_what_the_regions_really_run(fleet, staging, image):
 @pytest.mark.parametrize(
     ("staging", "argv", "message"),
     [
-        (ONE, [], "pass VERSION, such as 3.1.0, or --from"),
+        (ONE, [], "pass VERSION, such as 3.7.0, or --from"),
         (ONE, ["--from", "stage"], "--from stage: unknown environment; available: production, staging"),
         (ONE, ["--from", "staging"], "images.api.digest: pins another build"),
         (PINNED + ONE, ["--from", "staging", "--environment", "staging"], "no other environment"),
-        (PINNED + ONE, ["3.2.0", "--from", "staging"], "runs 3.1.0, not 3.2.0"),
+        (PINNED + ONE, ["3.9.0", "--from", "staging"], "runs 3.8.0, not 3.9.0"),
         (PINNED + ONE, ["--from", "staging", "--digest", f"api={OLD}"], "pins api to another digest"),
-        ("regions: [{name: a}, {name: b, version: 3.2.0}]\n", ["--from", "staging"], "regions a and b run"),
+        ("regions: [{name: a}, {name: b, version: 3.9.0}]\n", ["--from", "staging"], "regions a and b run"),
     ],
 )
 def test_unclear_promotion_is_refused_and_writes_nothing(fleet, capsys, staging, argv, message):

@@ -10,7 +10,7 @@ from tests.in_process_cli import novacron, novacron_output
 from tests.repository import Repository
 
 ISTIO = ("addOns", "istio", "version")
-HEAD = 'version: 3.4.0\nargocd: {mode: hub, repoURL: "https://git.example.com/fleet.git"}\n'
+HEAD = 'version: 3.7.0\nargocd: {mode: hub, repoURL: "https://git.example.com/fleet.git"}\n'
 STAGING = """\
 defaults:
   serviceMesh: {enabled: true}
@@ -80,7 +80,7 @@ def test_plain_promotion_only_lists_the_versions(tmp_path):
 
 def test_options_promote_their_own_versions_and_keep_the_mirror(tmp_path):
     fleet = create(tmp_path)
-    fleet.change("fleet/staging.yaml", "3.4.0", "3.4.1")
+    fleet.change("fleet/staging.yaml", "3.7.0", "3.7.1")
     assert len(promote(fleet, "--add-ons")["changes"]) == 1
     assert running(fleet)["west"][ISTIO] == "1.30.99"
 
@@ -115,7 +115,7 @@ def test_promotion_below_a_default_version_warns(tmp_path):
     assert "moves to an older version" in novacron(fleet, "release", "--from", "staging", "--add-ons").stderr
 
 
-@pytest.mark.parametrize("arguments", ["--add-ons", "--pin 3.4.0", "--pin --from staging"])
+@pytest.mark.parametrize("arguments", ["--add-ons", "--pin 3.7.0", "--pin --from staging"])
 def test_contradictory_options_are_refused(tmp_path, arguments):
     assert novacron(create(tmp_path), "release", *arguments.split()).returncode == 2
 

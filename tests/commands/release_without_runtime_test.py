@@ -22,8 +22,8 @@ def fleet_with(root, **top_level_keys):
     ("staging", "production"),
     [
         (WITHOUT_RUNTIME, WITHOUT_RUNTIME),
-        ("version: 3.1.0", WITHOUT_RUNTIME),
-        (WITHOUT_RUNTIME, "version: 3.0.0"),
+        ("version: 3.8.0", WITHOUT_RUNTIME),
+        (WITHOUT_RUNTIME, "version: 3.7.0"),
     ],
 )
 def test_promotion_changes_only_the_teams_images(tmp_path, staging, production):
@@ -36,23 +36,23 @@ def test_promotion_changes_only_the_teams_images(tmp_path, staging, production):
 
 
 def test_version_is_set_only_in_environments_with_the_runtime(tmp_path):
-    repository = fleet_with(tmp_path, apps=WITHOUT_RUNTIME, production="version: 3.0.0")
-    novacron_output(repository, "release", "3.1.0")
-    assert "version: 3.1.0" in (tmp_path / "fleet/production.yaml").read_text()
+    repository = fleet_with(tmp_path, apps=WITHOUT_RUNTIME, production="version: 3.7.0")
+    novacron_output(repository, "release", "3.8.0")
+    assert "version: 3.8.0" in (tmp_path / "fleet/production.yaml").read_text()
     assert "version" not in (tmp_path / "fleet/apps.yaml").read_text()
 
 
 @pytest.mark.parametrize(
     "command",
     [
-        "release 3.1.0 --environment apps",
-        "release 3.1.0 --from apps",
-        "release 3.0.0 --from production",
+        "release 3.8.0 --environment apps",
+        "release 3.8.0 --from apps",
+        "release 3.7.0 --from production",
         "images --publish registry.example.com/team --environment apps",
     ],
 )
 def test_version_for_an_environment_without_the_runtime_is_refused(tmp_path, command):
-    repository = fleet_with(tmp_path, apps=WITHOUT_RUNTIME, production="version: 3.0.0")
+    repository = fleet_with(tmp_path, apps=WITHOUT_RUNTIME, production="version: 3.7.0")
     result = novacron(repository, *command.split())
     assert result.returncode == 2
     assert "fleet/apps.yaml: `runtime` is false" in result.stderr

@@ -14,7 +14,7 @@ from tests.repository import Repository
 
 FLEET = """\
 environment: lab
-version: 3.6.0
+version: 3.7.0
 argocd: {mode: hub, repoURL: "https://git.example.com/fleet.git"}
 defaults:
   addOns:
@@ -89,7 +89,7 @@ def test_list_has_exactly_the_referenced_secrets_that_nothing_creates(tmp_path, 
 def test_list_names_the_issuer_that_needs_a_credential(tmp_path):
     (tmp_path / "fleet").mkdir()
     (tmp_path / "fleet/lab.yaml").write_text(
-        "environment: lab\nversion: 3.6.0\n"
+        "environment: lab\nversion: 3.7.0\n"
         "regions: [{name: east, security: {certificates: cert-manager, issuer: {name: company}}}]\n"
     )
     assert "ClusterIssuer.cert-manager.io company" in novacron_output(Repository(root=tmp_path), "secrets")

@@ -30,7 +30,7 @@ def read(repository, path):
 @pytest.fixture
 def fleet(tmp_path):
     repository = Repository(root=tmp_path)
-    for name, version in (("staging", "3.1.0"), ("production", "3.0.0")):
+    for name, version in (("staging", "3.8.0"), ("production", "3.7.0")):
         text = f"environment: {name}\nversion: {version}\nregions: [{{name: {name}-1}}]\n"
         write(repository, f"fleet/{name}.yaml", text)
         write(repository, f"fleet/images/search/{name}.yaml", f"indexer: {{image: 'indexer:{version}'}}\n")
@@ -105,8 +105,8 @@ def test_promotion_of_one_namespace_changes_only_its_file(fleet):
 def test_promotion_without_a_namespace_covers_novacron_and_every_team(fleet):
     result = novacron(fleet, "release", "--from", "staging")
     production = read_fleet(fleet.root / "fleet")[0].regions[0]
-    assert production.version == "3.1.0"
-    assert production.team_images["search"]["indexer"] == "indexer:3.1.0"
+    assert production.version == "3.8.0"
+    assert production.team_images["search"]["indexer"] == "indexer:3.8.0"
     assert production.team_images["shop"]["web"] == f"{WEB}:1.5.0@{DIGEST}"
     assert "has no digest for indexer" in result.stderr
 
@@ -134,7 +134,7 @@ def test_missing_file_is_created_only_for_a_named_namespace(fleet):
     ("arguments", "message"),
     [
         (["--from", "staging", "--namespace", "shoop"], "available: search, shop"),
-        (["3.1.0", "--namespace", "shop"], "pass it with --from"),
+        (["3.8.0", "--namespace", "shop"], "pass it with --from"),
         (["--from", "staging"], "add these entries: web: "),
     ],
 )
@@ -150,7 +150,7 @@ def test_refused_promotion_changes_nothing(fleet, arguments, message):
 @pytest.mark.parametrize(
     ("current", "promoted", "is_older"),
     [
-        ("3.0.0", "2.0.0", True),
+        ("3.7.0", "2.0.0", True),
         ("v1.10.0-alpine", "v1.9.3-alpine", True),
         ("2026.10.1", "2026.9.4", True),
         ("2.0.0", "2.0.0-rc.1", True),
@@ -170,8 +170,8 @@ def test_promotion_warns_only_about_an_older_version(fleet, current, promoted, i
 
 
 def test_release_of_an_older_novacron_warns_for_each_newer_environment(fleet):
-    (warning,) = novacron(fleet, "release", "3.0.1").stderr.splitlines()
-    assert "staging.yaml: version moves to an older version (3.1.0 -> 3.0.1)" in warning
+    (warning,) = novacron(fleet, "release", "3.7.1").stderr.splitlines()
+    assert "staging.yaml: version moves to an older version (3.8.0 -> 3.7.1)" in warning
 
 
 def pinned(tag, pin, region="west"):

@@ -182,7 +182,7 @@ def _reverts(plain: Fleet) -> dict[str, Procedure]:
         "single-sign-on": and_back(
             sso, plain, shown(sso, "signOn:"), printed_waivers="access-control-weakened"
         ),
-        "release": and_back(upgrade, edited(plain, "version: 3.4.0"), f"version: {VERSION}"),
+        "release": and_back(upgrade, edited(plain, f"version: {VERSION}"), "version: 9.0.0"),
         "etcd-members": and_back(
             "guides/consensus", edited(plain, "dwcp: {acp: {nodes: 3}}"), "dwcp: {acp: {nodes: 5}}"
         ),

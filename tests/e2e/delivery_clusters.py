@@ -101,9 +101,9 @@ class Admin:
 
 
 def cluster_manifest(**spec: Any) -> dict[str, Any]:
-    """Return the guide's NovaCronCluster with the given spec fields overridden."""
+    """Return the guide's NovaCronCluster with a supported version, and these spec fields overridden."""
     manifest = yaml.safe_load(GUIDE_MANIFEST.read_text())
-    return {**manifest, "spec": {**manifest["spec"], **spec}}
+    return {**manifest, "spec": {**manifest["spec"], "version": "3.7.0", **spec}}
 
 
 @asynccontextmanager

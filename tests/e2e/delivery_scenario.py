@@ -258,28 +258,28 @@ async def _check_unreachable_cluster(admin: Admin) -> None:
 
 
 async def _check_failing_upgrade(admin: Admin) -> None:
-    await admin.apply(cluster_manifest(version="3.1.0"))
+    await admin.apply(cluster_manifest(version="3.8.0"))
 
     async def second_region_started() -> object:
         versions = [await _version(admin, region) for region in REGIONS]
-        admin.healthy[EU] = versions[1] == "3.0.0"
-        return versions == ["3.1.0", "3.1.0", "3.0.0"] or versions
+        admin.healthy[EU] = versions[1] == "3.7.0"
+        return versions == ["3.8.0", "3.8.0", "3.7.0"] or versions
 
     await eventually(second_region_started)
     await asyncio.sleep(3)
     status = str((await admin.cluster())["status"])
-    if await _version(admin, AP) != "3.0.0" or "stays at 3.0.0" not in status:
+    if await _version(admin, AP) != "3.7.0" or "stays at 3.7.0" not in status:
         raise CheckError(f"the third region didn't wait: {status}")
     await admin.apply(cluster_manifest())
 
     async def is_rolled_back() -> object:
-        admin.healthy[EU] = await _version(admin, EU) == "3.0.0"
+        admin.healthy[EU] = await _version(admin, EU) == "3.7.0"
         return await _is_ready(admin)
 
     await eventually(is_rolled_back)
     for region in REGIONS:
         label = (await admin.apis[region].get(kind.DEPLOYMENTS.object_path(names.API)))["metadata"]["labels"]
-        if label["app.kubernetes.io/version"] != "3.0.0":
+        if label["app.kubernetes.io/version"] != "3.7.0":
             raise CheckError(f"{region} was not rolled back: {label}")
 
 
@@ -418,7 +418,7 @@ async def _check_crash_recovery(clusters: Clusters) -> None:
             KubeClient, "_send", lambda client, *args, **kwargs: injector.send(client, *args, **kwargs)
         ):
             for round_ in range(KILLS // 10):
-                await _crash_round(clusters, admin, injector, newer=f"3.1.{round_}")
+                await _crash_round(clusters, admin, injector, newer=f"3.8.{round_}")
 
 
 async def _crash_round(clusters: Clusters, admin: Admin, injector: CrashInjector, newer: str) -> None:

@@ -47,7 +47,7 @@ LAB = Region(
     environment="lab",
     name="lab-1",
     cluster="lab-1",
-    version="3.0.0",
+    version="3.7.0",
     api=Api(min_replicas=3, max_replicas=20, host="api.lab.example"),
     monitoring=Monitoring(prometheus=True),
     service_mesh=ServiceMesh(enabled=True),
@@ -187,11 +187,11 @@ def run_strategies(suite: Suite, report: Report) -> None:
             ),
             (
                 "a revert to a failed canary is analyzed and rolled back",
-                partial(_check_failed_version_fails_again, strategy="canary", stable="3.1.0"),
+                partial(_check_failed_version_fails_again, strategy="canary", stable="3.8.0"),
             ),
             (
                 "the documented command promotes a reverted canary that the analysis rejects",
-                partial(_check_revert_promoted, strategy="canary", version="3.1.0"),
+                partial(_check_revert_promoted, strategy="canary", version="3.8.0"),
             ),
             ("a canary with errors is rolled back", _check_canary_rolled_back),
             ("a canary that Prometheus does not scrape is rolled back", _check_unscraped_canary_rolled_back),
@@ -200,11 +200,11 @@ def run_strategies(suite: Suite, report: Report) -> None:
             ("a blue-green version is promoted in one step", _check_blue_green_promoted),
             (
                 "a revert to a failed blue-green version is analyzed and rolled back",
-                partial(_check_failed_version_fails_again, strategy="blueGreen", stable="3.3.0"),
+                partial(_check_failed_version_fails_again, strategy="blueGreen", stable="3.10.0"),
             ),
             (
                 "the documented command promotes a reverted blue-green version that the analysis rejects",
-                partial(_check_revert_promoted, strategy="blueGreen", version="3.3.0"),
+                partial(_check_revert_promoted, strategy="blueGreen", version="3.10.0"),
             ),
             ("a blue-green version with errors is rolled back", _check_blue_green_rolled_back),
             (
@@ -212,7 +212,7 @@ def run_strategies(suite: Suite, report: Report) -> None:
                 _check_rolled_back_without_data,
             ),
             ("the documented switch back to rolling updates loses no capacity", _switch_to_rolling),
-            ("a second switch to a Rollout loses no capacity", partial(_switch_to_canary, version="3.5.0")),
+            ("a second switch to a Rollout loses no capacity", partial(_switch_to_canary, version="3.12.0")),
         )
         previous_step = setup_step
         for name, action in steps:
@@ -231,7 +231,7 @@ def _start(suite: Suite, stack: ExitStack) -> LiveApi:
     live = LiveApi(cluster=cluster)
     live.prometheus = stack.enter_context(JsonServer(live.respond_to_query))
     _start_rollouts(suite, cluster)
-    live.sync("rolling", "3.0.0")
+    live.sync("rolling", "3.7.0")
     cluster.kubectl("scale", "deployment", names.API, "-n", names.NAMESPACE, f"--replicas={PODS}")
     wait_until("the API is up", lambda: len(live.versions()) == PODS, seconds=TIMEOUT_SECONDS)
     return live
@@ -273,7 +273,7 @@ def _objects(region: Region, prometheus: str) -> list[Object]:
     return manifests
 
 
-def _switch_to_canary(live: LiveApi, version: str = "3.0.0") -> None:
+def _switch_to_canary(live: LiveApi, version: str = "3.7.0") -> None:
     live.sync("canary", version)
     live.wait_for(
         "the Rollout is healthy",
@@ -287,8 +287,8 @@ def _check_canary_promoted(live: LiveApi) -> None:
     observed: list[list[int]] = []
     live.queries.clear()
     live.on_query = lambda: observed.append(live.weights())
-    live.sync("canary", "3.1.0")
-    live.wait_for_version("3.1.0")
+    live.sync("canary", "3.8.0")
+    live.wait_for_version("3.8.0")
     live.on_query = lambda: None
     check_equal(
         "weights during the analysis", [[90, 10]], [list(each) for each in {tuple(each) for each in observed}]
@@ -358,51 +358,51 @@ def _check_revert_promoted(live: LiveApi, strategy: Strategy, version: str) -> N
 
 def _check_canary_rolled_back(live: LiveApi) -> None:
     live.error_ratio = 0.5
-    live.sync("canary", "3.2.0")
-    live.wait_for("version 3.2.0 is rolled back", lambda rollout: _has_phase(rollout, "Degraded"))
-    live.wait_for("3.1.0 gets all requests again", lambda _: live.weights() == [100, 0])
-    live.check_serves("3.1.0")
+    live.sync("canary", "3.9.0")
+    live.wait_for("version 3.9.0 is rolled back", lambda rollout: _has_phase(rollout, "Degraded"))
+    live.wait_for("3.8.0 gets all requests again", lambda _: live.weights() == [100, 0])
+    live.check_serves("3.8.0")
 
 
 def _check_unscraped_canary_rolled_back(live: LiveApi) -> None:
     live.error_ratio = 0
     live.is_scraped = False
-    live.sync("canary", "3.2.1")
+    live.sync("canary", "3.9.1")
     live.wait_for(
-        "version 3.2.1 is rolled back",
+        "version 3.9.1 is rolled back",
         lambda rollout: _has_phase(rollout, "Degraded") and "scraped-pods" in rollout["status"]["message"],
     )
     live.is_scraped = True
-    live.check_serves("3.1.0")
+    live.check_serves("3.8.0")
 
 
 def _check_rolled_back_without_prometheus(live: LiveApi) -> None:
     live.is_down = True
-    live.sync("canary", "3.2.2")
-    live.wait_for("version 3.2.2 is rolled back", _is_aborted_by_errors)
+    live.sync("canary", "3.9.2")
+    live.wait_for("version 3.9.2 is rolled back", _is_aborted_by_errors)
     live.is_down = False
-    live.check_serves("3.1.0")
+    live.check_serves("3.8.0")
 
 
 def _check_canary_waits_for_data(live: LiveApi) -> None:
     live.has_data = False
-    live.sync("canary", "3.2.3")
+    live.sync("canary", "3.9.3")
     # The guide quotes this message.
     live.wait_for(
         "a measurement is an error",
         lambda _: "index out of range" in str(live.read("analysisruns", "argoproj.io/v1alpha1")),
     )
     live.has_data = True
-    live.wait_for_version("3.2.3")
+    live.wait_for_version("3.9.3")
 
 
 def _check_rolled_back_without_data(live: LiveApi) -> None:
     live.error_ratio = 0
     live.has_data = False
-    live.sync("blueGreen", "3.4.1")
-    live.wait_for("version 3.4.1 is rolled back", _is_aborted_by_errors)
+    live.sync("blueGreen", "3.11.1")
+    live.wait_for("version 3.11.1 is rolled back", _is_aborted_by_errors)
     live.has_data = True
-    live.check_serves("3.3.0")
+    live.check_serves("3.10.0")
 
 
 def _is_aborted_by_errors(rollout: Object) -> bool:
@@ -411,27 +411,27 @@ def _is_aborted_by_errors(rollout: Object) -> bool:
 
 def _check_blue_green_promoted(live: LiveApi) -> None:
     live.error_ratio = 0
-    live.sync("blueGreen", "3.3.0")
-    live.wait_for_version("3.3.0")
+    live.sync("blueGreen", "3.10.0")
+    live.wait_for_version("3.10.0")
 
 
 def _check_blue_green_rolled_back(live: LiveApi) -> None:
     live.error_ratio = 0.5
     served: set[str] = set()
     live.on_query = lambda: served.update(live.versions())
-    live.sync("blueGreen", "3.4.0")
-    live.wait_for("version 3.4.0 is rolled back", lambda rollout: _has_phase(rollout, "Degraded"))
+    live.sync("blueGreen", "3.11.0")
+    live.wait_for("version 3.11.0 is rolled back", lambda rollout: _has_phase(rollout, "Degraded"))
     live.on_query = lambda: None
-    check_equal("versions that served during the analysis", {"3.4.0"}, served)
-    live.check_serves("3.3.0")
+    check_equal("versions that served during the analysis", {"3.11.0"}, served)
+    live.check_serves("3.10.0")
 
 
 def _switch_to_rolling(live: LiveApi) -> None:
     live.error_ratio = 0
-    live.sync("rolling", "3.5.0")
+    live.sync("rolling", "3.12.0")
     (script,) = examples("docs/guides/canary-releases.md", "--cascade=orphan")
     live.kubectl.shell(script)
-    live.wait_for("the Deployment's pods serve alone", lambda _: live.versions() == ["3.5.0"] * PODS)
+    live.wait_for("the Deployment's pods serve alone", lambda _: live.versions() == ["3.12.0"] * PODS)
     check_equal("minimum number of ready pods", PODS, live.min_ready_pods)
     check_equal("label that only Argo Rollouts sets", None, _selector(live).get(api_rollout.HASH_LABEL))
 

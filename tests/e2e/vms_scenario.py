@@ -192,7 +192,7 @@ def _regions(directory: Path, endpoint: str) -> tuple[Region, Region]:
     security = {"certificates": "cert-manager", "issuer": {"name": "ca"}}
     vms = [{"select": {"namespace": VM_NAMESPACE, "labels": PROTECTED_LABELS}, "to": "there"}]
     regions = [{"name": "here", "vms": vms}, {"name": "there", "network": {"dwcpEndpoint": endpoint}}]
-    fleet = {"environment": "lab", "version": "3.0.0", "defaults": {"security": security}, "regions": regions}
+    fleet = {"environment": "lab", "version": "3.7.0", "defaults": {"security": security}, "regions": regions}
     (directory / "fleet").mkdir()
     (directory / "fleet" / "lab.yaml").write_text(json.dumps(fleet))
     (environment,) = read_fleet(directory / "fleet")

@@ -120,7 +120,7 @@ def fleet(choices: Choices) -> dict[str, Any]:
         settings["argocd.repoURL"] = "https://git.example/novacron.git"
     if choices["nodes"] != "none":
         settings["defaults.nodes"] = node_settings(choices)
-    file: dict[str, Any] = {"environment": ENVIRONMENT, "version": "3.0.0"}
+    file: dict[str, Any] = {"environment": ENVIRONMENT, "version": "3.7.0"}
     for path, value in settings.items():
         *outer, last = path.split(".")
         if value is not None:

@@ -21,7 +21,7 @@ API: Final = "api.allow_from"
 
 _FLEET: Final = """\
 environment: lab
-version: 3.6.0
+version: 3.7.0
 images: {registry: registry.example.com/novacron}
 argocd: {mode: hub, repoURL: "https://git.example.com/fleet.git"}
 applications: separate

@@ -8,7 +8,7 @@ from charts_py.contract.schema.validator import is_valid
 from charts_py.contract.settings.environment import FleetFile
 
 _TEXTS = (
-    *("alpha", "beta", "30m", "2h", "3.5.1", "1.35", "1.37", "EU", "EUR"),
+    *("alpha", "beta", "30m", "2h", "3.7.1", "1.35", "1.37", "EU", "EUR"),
     *("2999-01-01", "2999-01-02", "08:00-18:00=50M,200M"),
     *("project-one", "project-two", "198.51.100.0/24", "other.example.com:8888", "2026-03-01T09:30:00Z"),
     *("https://one.example.com", "https://two.example.com", "arn:aws:iam::111122223333:role/other"),

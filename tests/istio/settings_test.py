@@ -1,14 +1,12 @@
 """The generated proxy settings agree with the servers behind the proxies."""
 
-from dataclasses import replace
-
 import pytest
 
 from charts_py.contract import names
 from charts_py.contract.processes import shutdown_timing
 from charts_py.contract.settings.platform import ServiceMesh
 from charts_py.contract.settings.workloads import Api
-from charts_py.resources.mesh import proxy_timeouts, routes, traffic
+from charts_py.resources.mesh import routes, traffic
 from charts_py.resources.prerequisites import helm
 from dwcp_runtime.consensus.api.routes import SNAPSHOT_TIMEOUT_SECONDS
 from dwcp_runtime.consensus.etcd.client import REQUEST_TIMEOUT_SECONDS
@@ -34,13 +32,6 @@ def test_proxy_gives_up_on_a_write_after_a_healthy_member_and_before_the_client(
 
 
 def test_gateway_waits_for_its_clients_as_long_as_the_api():
-    values = helm.gateway(replace(REGION, version="3.6.0"))
+    values = helm.gateway(REGION)
     assert values["env"]["EXIT_ON_ZERO_ACTIVE_CONNECTIONS"] == "true"
-    assert values["terminationGracePeriodSeconds"] == shutdown_timing.api_grace_seconds("3.6.0") == 300
-
-
-def test_region_of_version_3_5_keeps_its_pods_and_listeners():
-    region = replace(REGION, version="3.5.0")
-    assert shutdown_timing.api_grace_seconds(region.version) == 60
-    assert helm.gateway(region).keys().isdisjoint({"env", "terminationGracePeriodSeconds"})
-    assert proxy_timeouts.manifests(region) == []
+    assert values["terminationGracePeriodSeconds"] == shutdown_timing.API_GRACE_SECONDS == 300

@@ -9,7 +9,7 @@ from charts_py.resources.postgresql import postgresql
 
 HEAD = """\
 environment: lab
-version: 3.0.0
+version: 3.7.0
 defaults:
   security: {certificates: cert-manager, issuer: {name: ca}}
 """

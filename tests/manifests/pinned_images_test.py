@@ -7,7 +7,7 @@ from tests.repository import Repository
 DIGEST = "sha256:" + "a" * 64
 FLEET = f"""\
 environment: lab
-version: 3.0.0
+version: 3.7.0
 images:
   registry: registry.example
   api: {{digest: "{DIGEST}"}}

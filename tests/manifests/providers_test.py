@@ -25,7 +25,7 @@ IDENTITIES = [("aws", ROLE), ("aws", "podIdentity"), ("gcp", GOOGLE_ACCOUNT), ("
 def write_fleet(root, *regions):
     fleet = {
         "environment": "lab",
-        "version": "3.0.0",
+        "version": "3.7.0",
         "argocd": {"mode": "hub", "repoURL": "https://git.example.com/fleet.git"},
         "defaults": {"addOns": {}},
         "regions": [{"name": f"lab-{number}", **each} for number, each in enumerate(regions)],

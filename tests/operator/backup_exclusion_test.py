@@ -55,7 +55,7 @@ async def test_velero_schedules_exclude_operator_secrets_even_without_the_label(
         environment="lab",
         name="lab-1",
         cluster="lab-1",
-        version="3.0.0",
+        version="3.7.0",
         backup=Backup(enabled=True, bucket=bucket, cross_region=bucket),
     )
     schedules = backup.schedules(region)

@@ -49,7 +49,7 @@ class HubHarness:
     ) -> None:
         """Create or update a NovaCronCluster with these regions."""
         entries = [{"name": each} for each in regions]
-        full_spec = {"version": "3.0.0", "management": "Operator", "regions": entries, **spec}
+        full_spec = {"version": "3.7.0", "management": "Operator", "regions": entries, **spec}
         cluster_kind = replace(kind.CLUSTERS, namespace=namespace)
         manifest = cluster_kind.manifest(platform_name, spec=full_spec)
         if platform_name not in self.server.objects.get(kind.CLUSTERS.path, {}):

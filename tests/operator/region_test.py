@@ -6,7 +6,7 @@ from functools import partial
 
 import pytest
 
-from charts_py.contract import labels, names
+from charts_py.contract import names
 from charts_py.contract.version import VERSION
 from dwcp_runtime.operator import certificates, consensus, pod_client
 from dwcp_runtime.operator.decisions import certificate_plan
@@ -76,21 +76,6 @@ async def test_store_volume_is_expanded_and_region_is_ready_once_it_has_grown(tm
         grown = {"phase": "Bound", "capacity": {"storage": "2Ti"}}
         await fake.server.put(kind.PVCS.path, {"metadata": {"name": name}, "status": grown})
         await until(lambda: fake.condition("Ready")[0] == "True")
-
-
-async def test_region_deployed_by_an_older_version_is_ready_without_a_store(tmp_path):
-    async with simulated_region(tmp_path) as fake:
-        await fake.deliver()
-        await fake.server.delete(kind.STATEFUL_SETS.path, names.DWCP_STORE)
-        agents = fake.find(kind.DAEMON_SETS, names.DWCP)
-        del agents["metadata"]["annotations"][labels.CREATE_TOKEN]
-        spec = dict(fake.find(kind.REGIONS, "local")["spec"])
-        del spec["store"]
-        await fake.server.put(kind.REGIONS.path, {"metadata": {"name": "local"}, "spec": spec})
-        async with running_operator(fake):
-            await until(lambda: fake.condition("Ready")[0] == "True")
-        assert names.DWCP_STORE not in {use.name for use in fake.server.uses}
-        assert not fake.secret(names.DWCP_TOKEN)
 
 
 async def test_canary_region_readiness_follows_its_rollout(tmp_path):

@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Any, Final
 
 from charts_py.contract import names
-from charts_py.contract.access import ports
 from charts_py.contract.version import VERSION
 from dwcp_runtime.api.auth.tokens import Role
 from tests.harness.argo import start_argo
@@ -36,17 +35,6 @@ TIMEOUT_SECONDS: Final = 600
 
 DEPLOY_STEP = "the earlier release runs a region with three etcd members, and stores keys and recovery points"
 UPGRADE_STEP = f"the upgrade guide moves all pods to {VERSION}, and no acknowledged write is lost"
-
-_HOST_POLICY: Final = {
-    "apiVersion": "networking.k8s.io/v1",
-    "kind": "NetworkPolicy",
-    "metadata": {"name": "allow-hosts", "namespace": names.NAMESPACE},
-    "spec": {
-        "podSelector": {"matchLabels": {"app": names.DWCP}},
-        "ingress": [{"ports": [{"port": ports.DWCP_TRANSPORT.number}]}],
-    },
-}
-"""Release 3.0.0 generates no policy that admits hosts to a region without peers."""
 
 
 @dataclass(kw_only=True)
@@ -90,8 +78,6 @@ def _deploy_previous(cluster: Cluster, crds: CrdSet, report: Report, previous: P
     run([_program(previous, "novacron"), "synth", "--root", fleet.repository.root])
     deploy(region, fleet.git.push("Describe our region"), load_balancer=True)
     (version,) = re.findall(r"^version: (\S+)", (fleet.repository.root / FILE).read_text(), re.MULTILINE)
-    if version == "3.0.0":
-        cluster.kubectl.apply([_HOST_POLICY])
     consensus.wait_for_voters(region)
     consensus.put(region, "before-upgrade", b"stored")
     upgrade = Upgrade(

@@ -177,11 +177,15 @@ class Lab:
         source = export_release(_RELEASES[version], self.directory, "dwcp_runtime")
         return f"PYTHONPATH={shlex.quote(str(source))} {command}"
 
+    def upgrade_images(self) -> None:
+        """The current generator and `novacron restore` refuse the images of these releases."""
+        self.fleet["version"] = self._version
+
     def upgrade_generator(self) -> None:
         self._generator = CHECKOUT
+        self.upgrade_images()
 
     def upgrade_fleet(self) -> None:
-        self.fleet["version"] = self._version
         self.region["backup"]["namespaces"] = ["shop"]
         # No operator runs here, so Kubernetes has to bring the new image to the etcd members.
         rolling = {"spec": {"updateStrategy": {"type": "RollingUpdate"}}}

@@ -372,7 +372,7 @@ SCENARIOS: dict[str, dict[str, Callable[[Lab], None]]] = {
         "the data changes after a backup": _corrupt_data,
         "the runbook restores only etcd": _restore_only_etcd,
         "a repeated command claims no verification": _repeat_finished_restore,
-        "the plan's commands change no live object if a download fails": _restore_with_full_disk,
+        "the first steps change no live object if a download fails": _restore_with_full_disk,
         "--start-over never installs the abandoned backup": _start_over,
         "one command undoes all these restores": _undo,
         "an old backup expires only after the second commit": _check_expiry,

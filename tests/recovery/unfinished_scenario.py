@@ -24,6 +24,7 @@ _RESTORE_UPLOADS = f"{RUN} --volume {SHOP_UPLOADS} --backup {GUIDE_BACKUP}"
 
 def _back_up(lab: Lab) -> None:
     lab.use_release("3.4.0")
+    lab.upgrade_images()
     # An ephemeral volume would stop 3.4.0 before its downloads begin.
     teams = lab.git.work / _TEAMS
     excluded = (

@@ -25,6 +25,7 @@ def test_synth_prunes_files_in_a_released_index_and_keeps_foreign_files(reposito
     foreign.write_text("mine\n")
     for name in ("production", "staging"):
         (repository.root / f"fleet/{name}.yaml").unlink()
+    assert repository.novacron("release", "3.7.0").returncode == 0
     assert repository.novacron("synth", "--check").returncode == 1
     result = repository.novacron("synth")
     assert result.returncode == 0, result.stdout + result.stderr

@@ -7,6 +7,9 @@ from dataclasses import dataclass
 import yaml
 
 from charts_py.contract.manifest import ObjectId
+from charts_py.contract.supported_versions import OLDEST_VERSION
+from charts_py.fleet.read import read_sources
+from charts_py.fleet.version_rules import version_problems
 from tests.released.data import unpack
 from tests.repository import Repository, git
 
@@ -33,6 +36,14 @@ FOR_VOLUME_BACKUPS = ("novacron-backup-claims", "novacron-backup-coverage", "nov
 FOR_SIDECARS = ("novacron-api-internal", "novacron-consensus-internal")
 """The names of the VirtualServices that 3.7 adds to a region with a mesh."""
 
+FOR_NEW_IMAGES = ("novacron-access-rollout", "novacron-access-refresh")
+"""The names of the on-call roles, which a region gets when its version is raised from 3.5 or older."""
+
+RUNTIME_WORKLOADS = (
+    *("novacron-api", "novacron-consensus", "novacron-consensus-backup"),
+    *("novacron-dwcp-network", "novacron-dwcp-store", "novacron-operator"),
+)
+
 LISTED_BY_COVERAGE_CHECK = {
     *("namespaces", "persistentvolumeclaims", "persistentvolumes", "volumesnapshotclasses"),
     *("backups", "datauploads", "podvolumebackups", "schedules", "clusters"),
@@ -47,12 +58,25 @@ class Upgrade:
     after: dict[str, bytes]
     verdicts: list[dict]
     synth_output: str
+    raises_version: bool
+    """Whether the fleet's images were too old, so that `novacron release` had to replace them."""
+
+    def follows_from_version(self, verdict):
+        """Return whether the new images explain an effect: they restart the runtime, and add objects."""
+        name = re.split("[ /]", verdict["object"])[-1]
+        if verdict["effect"] == "created":
+            is_expected = name in FOR_NEW_IMAGES or verdict["object"].startswith("EnvoyFilter")
+        else:
+            is_expected = name in RUNTIME_WORKLOADS and verdict["effect"] == "rolling restart"
+        return self.raises_version and is_expected
 
     @property
     def effects(self):
         """The effects on all objects, except those that are added for Argo CD, volume backups or sidecars."""
         effects = set()
         for verdict in self.verdicts:
+            if self.follows_from_version(verdict):
+                continue
             is_policy = re.search(r"AdmissionPolicy.*-argocd(\.\d+)?$", verdict["object"])
             is_for_argocd = is_policy or verdict["object"] in OPTIONAL
             is_expected = is_for_argocd or verdict["object"].endswith(FOR_VOLUME_BACKUPS + FOR_SIDECARS)
@@ -69,7 +93,8 @@ class Upgrade:
         return rules
 
 
-def run_upgrade(archive, directory):
+def run_upgrade(archive, directory, *commands):
+    """Raise an unsupported version, run the `novacron` commands, and synthesize."""
     repository = Repository(root=unpack(archive, directory))
     if (repository.root / ".git").is_dir():
         git(repository.root, "reset")  # the archive has the history, but no index
@@ -78,12 +103,17 @@ def run_upgrade(archive, directory):
         git(repository.root, "add", ".")
         git(repository.root, "commit", "-m", "Synthesize with the earlier release")
     before = repository.generated_files()
+    raises_version = bool(version_problems(read_sources(repository.root / "fleet")))
+    for command in [("release", OLDEST_VERSION)] * raises_version + list(commands):
+        result = repository.novacron(*command)
+        assert result.returncode == 0, result.stdout + result.stderr
     synth = repository.novacron("synth")
     assert synth.returncode == 0, synth.stdout + synth.stderr
     diff = repository.novacron("diff", "HEAD", "--json")
     assert diff.returncode == 0, diff.stdout + diff.stderr
     verdicts = json.loads(diff.stdout)["verdicts"]
-    return Upgrade(repository, before, repository.generated_files(), verdicts, synth.stdout + synth.stderr)
+    output = synth.stdout + synth.stderr
+    return Upgrade(repository, before, repository.generated_files(), verdicts, output, raises_version)
 
 
 def objects(files):
@@ -123,7 +153,10 @@ def without_announced_grants(project):
     spec = dict(project["spec"])
     cluster, namespaced = "clusterResourceWhitelist", "namespaceResourceWhitelist"
     spec[cluster] = [each for each in spec[cluster] if each.get("name") not in FOR_VOLUME_BACKUPS]
-    kinds = [{"group": "", "kind": "ConfigMap"}, {"group": "networking.istio.io", "kind": "VirtualService"}]
+    kinds = [
+        {"group": "", "kind": "ConfigMap"},
+        *({"group": "networking.istio.io", "kind": kind} for kind in ("VirtualService", "EnvoyFilter")),
+    ]
     spec[namespaced] = [each for each in spec[namespaced] if each not in kinds]
     return project | {"spec": spec}
 
@@ -136,7 +169,12 @@ def assert_no_unreported_access(upgrade):
 
     for (path, identity), manifest in after.items():
         old = before.get((path, identity), {})
-        if "Role" in identity.kind and is_for_coverage_check(old, manifest):
+        is_for_new_images = (
+            upgrade.raises_version
+            and identity.name in (*FOR_NEW_IMAGES, "novacron-operator")
+            and manifest | {"metadata": None} != old | {"metadata": None}
+        )
+        if "Role" in identity.kind and (is_for_new_images or is_for_coverage_check(old, manifest)):
             verdicts = [each for each in upgrade.verdicts if each["object"] == str(identity)]
             assert "more-rights" in [risk["rule"] for each in verdicts for risk in each["risks"]], identity
         elif identity.kind in ACCESS_KINDS and manifest | {"metadata": None} != old | {"metadata": None}:

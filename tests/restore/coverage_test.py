@@ -197,7 +197,7 @@ def test_only_the_uploads_of_recent_backups_are_read(cluster):
 
 def doctor(cluster):
     """The namespace `blog` is only in the generated manifests, as that of a cdk8s app is."""
-    region = Region(environment="production", name="eu", cluster="eu", version="3.6.0")
+    region = Region(environment="production", name="eu", cluster="eu", version="3.7.0")
     generated = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "blog"}}]
     return {row.name: row for row in check_volumes(region, generated, cluster, {"items": []})}
 

@@ -16,7 +16,7 @@ FLEET = "fleet/lab.yaml"
 WEB = "fleet/manifests/lab/web.yaml"
 TEXT = """\
 environment: lab
-version: 3.0.0
+version: 3.7.0
 defaults:
   api: {minReplicas: 2}
 regions:
@@ -34,7 +34,7 @@ def template(tmp_path_factory):
     (root / WEB).parent.mkdir(parents=True)
     shutil.copy(SHOP_DIR / "web.yaml", root / WEB)
     (root / FLEET).write_text(TEXT)
-    (root / "requirements.txt").write_text("novacron==3.0.0\n")
+    (root / "requirements.txt").write_text("novacron==3.7.0\n")
     (root / ".gitignore").write_text("/.novacron/\n__pycache__/\n")
     git(root, "init", "-qb", "main")
     commit(Repository(root=root))
@@ -61,7 +61,7 @@ def reported(repository):
 
 @pytest.mark.slow
 def test_each_object_names_exactly_the_fleet_lines_that_changed_it(lab):
-    lab.change(FLEET, "3.0.0", "3.1.0")
+    lab.change(FLEET, "3.7.0", "3.8.0")
     lab.change(FLEET, "nodes: 5", "nodes: 7")
     lab.change(FLEET, "minReplicas: 2", "minReplicas: 3")
     version, nodes = f"{FLEET}:2:10: version", f"{FLEET}:7:25: regions[0].dwcp.acp.nodes"
@@ -100,7 +100,7 @@ def test_upgrade_is_distinguished_from_a_fleet_edit_in_the_same_pull_request(lab
         (file,) = lab.root.glob(f"generated/lab/one/core/*/{name}.yaml")
         file.write_text(file.read_text().replace("  labels:\n", "  labels:\n    older: release\n", 1))
     git(lab.root, "commit", "-qam", "What an older release generated")
-    lab.change("requirements.txt", "3.0.0", "3.1.0")
+    lab.change("requirements.txt", "3.7.0", "3.8.0")
     lab.change(FLEET, "nodes: 5", "nodes: 7")
     nodes = f"{FLEET}:7:25: regions[0].dwcp.acp.nodes"
     by_object = causes(lab)
@@ -131,7 +131,7 @@ def test_line_of_the_app_is_the_cause_of_what_it_creates_patches_and_stops_patch
     main = "fleet/app/main.py"
     (lab.root / main).parent.mkdir()
     (lab.root / main).write_text(APP)
-    lab.change(FLEET, "3.0.0", "3.1.0")
+    lab.change(FLEET, "3.7.0", "3.8.0")
     version = f"{FLEET}:2:10: version"
     lab.synth()
     by_object = reported(lab)

@@ -15,7 +15,7 @@ __all__ = ["cache_directory", "tools"]
 
 FILE = "fleet/manifests/lab/one/shop/kustomization.yaml"
 BASE = "apps/shop/settings.yaml"
-FLEET = "environment: lab\nversion: 3.0.0\nregions: [{name: one}]\n"
+FLEET = "environment: lab\nversion: 3.7.0\nregions: [{name: one}]\n"
 
 
 def write(fleet, path, content):

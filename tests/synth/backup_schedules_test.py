@@ -10,7 +10,7 @@ pytestmark = pytest.mark.slow
 
 FLEET = """\
 environment: lab
-version: 3.6.0
+version: 3.7.0
 regions: [{name: eu-1, provider: aws}]
 defaults:
   monitoring: {prometheus: true}

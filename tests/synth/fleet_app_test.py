@@ -477,7 +477,7 @@ def warnings(fleet):
 
 
 def write_defaults(fleet, defaults):
-    text = f"environment: lab\nversion: 3.6.0\nregions: [{{name: lab-1}}]\ndefaults: {defaults}\n"
+    text = f"environment: lab\nversion: 3.7.0\nregions: [{{name: lab-1}}]\ndefaults: {defaults}\n"
     (fleet.root / "fleet/lab.yaml").write_text(text)
 
 

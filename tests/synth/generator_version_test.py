@@ -13,7 +13,7 @@ from tests.repository import Repository, changed_paths, run_program
 @pytest.fixture
 def lab(tmp_path):
     (tmp_path / "fleet").mkdir()
-    (tmp_path / "fleet/lab.yaml").write_text("environment: lab\nversion: 3.0.0\nregions: [{name: a}]\n")
+    (tmp_path / "fleet/lab.yaml").write_text("environment: lab\nversion: 3.7.0\nregions: [{name: a}]\n")
     (tmp_path / "generated").mkdir()
     return Repository(root=tmp_path)
 

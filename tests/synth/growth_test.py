@@ -115,7 +115,7 @@ def check_teams_in_their_own_namespaces(count):
 
 def hub(regions):
     settings = ArgoCd(mode="hub", repo_url="https://git.example.com/fleet.git")
-    return [Environment(name="lab", version="3.0.0", argocd=settings, regions=tuple(regions))]
+    return [Environment(name="lab", version="3.7.0", argocd=settings, regions=tuple(regions))]
 
 
 def order_dependent_charts(count):

@@ -66,7 +66,7 @@ def chart_url(tmp_path):
 
 @pytest.mark.tools
 def test_oci_chart_yields_only_its_own_objects(chart_url, tmp_path):
-    app = RegionApp(Region(environment="lab", name="lab-1", cluster="lab-1", version="3.0.0"))
+    app = RegionApp(Region(environment="lab", name="lab-1", cluster="lab-1", version="3.7.0"))
     shop = cdk8s.Chart(app, "shop", namespace="shop")
     flags = ["--plain-http", f"--content-cache={tmp_path / 'cache'}"]
     cdk8s.Helm(

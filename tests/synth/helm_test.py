@@ -14,7 +14,7 @@ from tests.repository import ROOT
 
 pytestmark = pytest.mark.long(seconds=2)
 
-REGION = Region(environment="lab", name="lab-1", cluster="lab-1", version="3.0.0", kubernetes="1.36")
+REGION = Region(environment="lab", name="lab-1", cluster="lab-1", version="3.7.0", kubernetes="1.36")
 HELM = shutil.which("helm") or str(ROOT / ".novacron/bin/helm")
 APIS = (
     "policy/v1/PodDisruptionBudget",
@@ -106,7 +106,7 @@ import os, cdk8s
 from charts_py import Region, RegionApp, check
 from charts_py.charts.manifests import Manifests
 import jsii
-app = RegionApp(Region(environment="lab", name="lab-1", cluster="lab-1", version="3.0.0"))
+app = RegionApp(Region(environment="lab", name="lab-1", cluster="lab-1", version="3.7.0"))
 cdk8s.Helm(cdk8s.Chart(app, "shop"), "a", chart={str(tmp_path)!r}, helm_executable={HELM!r})
 os.mkdir("deleted")
 jsii.sinvoke(Manifests, "endRun", [os.path.abspath("deleted")])

@@ -159,7 +159,7 @@ def test_example_fleets_get_no_warning():
 def test_starter_gets_no_warning(tmp_path, provider, runtime, url):
     target = Target(provider=provider, repo_url=url)
     files = starter_files(
-        environment="lab", region="east", version="3.6.0", requirement="", runtime=runtime, target=target
+        environment="lab", region="east", version="3.7.0", requirement="", runtime=runtime, target=target
     )
     (tmp_path / "lab.yaml").write_text(files["fleet/lab.yaml"])
     assert headlines(tmp_path) == []
@@ -171,7 +171,7 @@ def test_plain_keys_in_a_mesh_get_no_advice_that_opens_etcd(warnings):
 
 
 def test_versions_without_the_runtime_get_no_advice_to_deploy_it(warnings):
-    found = warnings(east="version: 3.5.0", top="runtime: false")
+    found = warnings(east="version: 3.7.0", top="runtime: false")
     assert list(found) == ["version", "regions[0].version"]
     assert all(each.message.endswith("runtime is true. Remove the setting") for each in found.values())
 

@@ -10,7 +10,7 @@ from tests.repository import Repository
 
 FLEET = """\
 environment: lab
-version: 3.4.0
+version: 3.7.0
 argocd: {mode: hub, repoURL: "https://git.example.com/fleet.git", kubernetes: "1.90"}
 regions:
   - {name: one, kubernetes: 1.90}

@@ -11,7 +11,7 @@ from tests.repository import Repository
 
 FLEET = """\
 environment: lab
-version: 3.6.0
+version: 3.7.0
 regions: [{name: a, api: {minReplicas: 4}}, {name: b}]
 defaults:
   patches:

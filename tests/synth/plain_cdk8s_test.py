@@ -39,7 +39,7 @@ results["apply"] = cdk8s.JsonPatch.apply({}, cdk8s.JsonPatch.add("/spec", VALUES
 LOAD = 'results["load"] = cdk8s.Yaml.load("thing.yaml")\n'
 PRINT = "print(json.dumps(results))"
 IMPORT = "from charts_py import *\n"
-OTHER_APP = 'RegionApp(Region(environment="lab", name="lab-1", cluster="lab-1", version="3.0.0"))\n'
+OTHER_APP = 'RegionApp(Region(environment="lab", name="lab-1", cluster="lab-1", version="3.7.0"))\n'
 
 
 @pytest.mark.slow

@@ -16,7 +16,7 @@ from tests.repository import changed_paths, git
 
 pytestmark = pytest.mark.slow
 
-RUNTIME = {"runtime": True, "version": "3.3.0"}
+RUNTIME = {"runtime": True, "version": "3.7.0"}
 CRD = "CustomResourceDefinition.apiextensions.k8s.io widgets.example.com"
 
 

@@ -58,7 +58,7 @@ def test_strict_mypy_accepts_the_examples_and_rejects_each_mistake(tmp_path):
     mistakes = {
         "from charts_py import Postgres": "attr-defined",
         "from charts_py.settings import Postgres as Database": "attr-defined",
-        'Region(environment="a", name="a", cluster="a", version="3.6.0", provider="gke")': "arg-type",
+        'Region(environment="a", name="a", cluster="a", version="3.7.0", provider="gke")': "arg-type",
         'Region(environment="a", name="a", cluster="a")': "call-arg",
     }
     # A class with a required setting needs `@settings_class` to pass.

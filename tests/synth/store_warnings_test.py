@@ -31,7 +31,7 @@ CLAIM = "{metadata: {name: data}, spec: {storageClassName: xfs, resources: {requ
 def test_warning_follows_the_generated_store(tmp_path, settings, expected):
     (tmp_path / "fleet").mkdir()
     (tmp_path / "fleet/lab.yaml").write_text(
-        "environment: lab\nversion: 3.0.0\nregions:\n"
+        "environment: lab\nversion: 3.7.0\nregions:\n"
         f"  - {{name: one, network: {{dwcpEndpoint: 'dwcp.one.example:8888'}}, {settings}}}\n"
     )
     output = novacron_output(Repository(root=tmp_path), "synth", "--json")

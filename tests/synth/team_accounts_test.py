@@ -10,7 +10,7 @@ from tests.repository import ROOT, Repository
 
 FLEET = """\
 environment: lab
-version: 3.1.0
+version: 3.7.0
 applications: separate
 argocd: {mode: hub, repoURL: "https://git.example.com/fleet.git"}
 defaults:

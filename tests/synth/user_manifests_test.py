@@ -70,7 +70,7 @@ class Project:
 
     def synth(self, settings: str = "", *, code: int = 0) -> Any:
         self.write(
-            "fleet/lab.yaml", f"environment: lab\nversion: 3.0.0\nregions: [{{name: one}}]\n{settings}"
+            "fleet/lab.yaml", f"environment: lab\nversion: 3.7.0\nregions: [{{name: one}}]\n{settings}"
         )
         exit_code = main(["synth", "--json", "--root", str(self.root)])
         output = self.capsys.readouterr().out

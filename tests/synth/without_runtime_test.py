@@ -97,12 +97,12 @@ def test_explain_lists_only_the_settings_that_have_an_effect(lab):
 
 @pytest.mark.slow
 def test_turning_the_runtime_off_in_a_deployed_region_is_a_danger(lab):
-    lab.change("fleet/lab.yaml", "runtime: false", "version: 3.1.0")
+    lab.change("fleet/lab.yaml", "runtime: false", "version: 3.7.0")
     novacron_output(lab, "synth")
     git(lab.root, "init", "--quiet")
     git(lab.root, "add", ".")
     git(lab.root, "commit", "--quiet", "--message", "Deploy the runtime")
-    lab.change("fleet/lab.yaml", "version: 3.1.0", "runtime: false")
+    lab.change("fleet/lab.yaml", "version: 3.7.0", "runtime: false")
     novacron_output(lab, "synth")
     report = novacron_output(lab, "diff", "--fail-on", "danger", code=1)
     assert "StatefulSet.apps novacron/novacron-consensus: pruned" in report

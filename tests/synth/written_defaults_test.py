@@ -31,7 +31,7 @@ from tests.fakes.feature_matrix import manifests_by_layer
 from tests.in_process_cli import novacron_output
 from tests.repository import Repository
 
-HEAD = "environment: lab\nversion: 3.5.0\n"
+HEAD = "environment: lab\nversion: 3.7.0\n"
 HUB = """\
 argocd:
   mode: hub
@@ -114,14 +114,14 @@ DESCRIBED_DEFAULTS = {
     "Disks.type": "gp3",
     "FleetFile.home": "us-east-1",
     "FleetRegion.cluster": "us-east-1",
-    "FleetRegion.version": "3.5.0",
+    "FleetRegion.version": "3.7.0",
     "FleetSettings.disks": {},
     "FleetSettings.nodes": {},
     "FleetSettings.vms": [],
     "History.keepDaily": 0,
     "History.minAgeHours": 0,
-    "ImagePin.tag": "3.5.0",
-    "Images.version": "3.5.0",
+    "ImagePin.tag": "3.7.0",
+    "Images.version": "3.7.0",
     "Limits.memory": lambda path: value_at(WORKLOADS, *path[1:-2], "requests", "memory"),
     "Network.dnsAnywhere": False,
     "Network.dwcpBalancerClass": "none",

@@ -25,7 +25,7 @@ _CALLERS: Final[dict[ExternalPeer, str]] = {
 }
 _CONDITIONS: Final = {"always": "", "mesh": "with a mesh: ", "no-mesh": "without a mesh: "}
 _REGION_WITH_MESH: Final = Region(
-    environment="lab", name="lab-1", cluster="lab-1", version="3.0.0", service_mesh=ServiceMesh(enabled=True)
+    environment="lab", name="lab-1", cluster="lab-1", version="3.7.0", service_mesh=ServiceMesh(enabled=True)
 )
 
 

@@ -8,7 +8,7 @@ from charts_py.resources.postgresql import postgresql
 
 
 def test_port_table_matches_the_network_policies_for_labelled_pods() -> None:
-    region = Region(environment="lab", name="lab-1", cluster="lab-1", version="3.0.0")
+    region = Region(environment="lab", name="lab-1", cluster="lab-1", version="3.7.0")
     region = replace(region, postgresql=Postgresql(), redis=Redis())
     opened = set()
     for manifest in (*postgresql.manifests(region), *redis.manifests(region)):

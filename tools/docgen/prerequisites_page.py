@@ -30,7 +30,7 @@ _REGION_WITH_ALL_FEATURES: Final = Region(
     environment="lab",
     name="lab-1",
     cluster="lab-1",
-    version="3.0.0",
+    version="3.7.0",
     provider="aws",
     api=Api(host="api.host", requests_per_second=1),
     consensus=Consensus(volume=Volume(storage_class="consensus.volume.storageClass")),
@@ -178,7 +178,7 @@ def _component_rows(releases: Mapping[str, str]) -> Iterator[tuple[str, ...]]:
 
 def starter_region() -> Region:
     """Return the region of the fleet file that `novacron init` writes."""
-    files = starter_files(environment="lab", region="lab-1", version="3.0.0", requirement="")
+    files = starter_files(environment="lab", region="lab-1", version="3.7.0", requirement="")
     source = check_document(read_yaml(files["fleet/lab.yaml"].encode(), "lab.yaml"), "lab")
     assert isinstance(source, FleetSource)
     (region,) = source.environment.regions

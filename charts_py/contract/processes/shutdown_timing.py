@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import Final
 
 from charts_py.contract.clouds import Cloud
-from charts_py.contract.version_order import is_older
 
 AGENT_DRAIN_SECONDS: Final = 80
 """How long an agent's transfers may continue after SIGTERM. This is enough to hand them over to another
@@ -40,17 +39,6 @@ uploads and downloads take this long, and they delay a node drain meanwhile.
 """
 
 API_GRACE_SECONDS: Final = API_PRE_STOP_SECONDS + API_DRAIN_SECONDS + 15
-
-_API_GRACE_SECONDS_BEFORE_3_6: Final = 60
-
-
-def finishes_slow_downloads(version: str) -> bool:
-    """Return whether a region of this version gets the pod and proxy settings for slow downloads."""
-    return not is_older(version, "3.6")
-
-
-def api_grace_seconds(version: str) -> int:
-    return API_GRACE_SECONDS if finishes_slow_downloads(version) else _API_GRACE_SECONDS_BEFORE_3_6
 
 
 def agent_pre_stop_seconds(cloud: Cloud) -> int:

@@ -55,22 +55,17 @@ def test_viewers_cannot_read_backup_download_urls() -> None:
     assert not {"*", "downloadrequests"} & set(velero_rule["resources"])
 
 
-def on_call_region(version: str) -> Region:
-    return replace(
-        REGION, version=version, api=replace(REGION.api, strategy="canary"), secrets=Secrets(store="vault")
-    )
-
-
-def test_region_before_3_6_gains_no_on_call_permissions() -> None:
-    assert access.manifests(on_call_region("3.5.9")) == access.manifests(REGION)
+def on_call_region() -> Region:
+    return replace(REGION, api=replace(REGION.api, strategy="canary"), secrets=Secrets(store="vault"))
 
 
 def test_region_without_rollout_or_secret_store_gains_no_on_call_permissions() -> None:
-    assert access.manifests(replace(REGION, version="3.6.0")) == access.manifests(REGION)
+    generated = {each["metadata"]["name"] for each in access.manifests(REGION)}
+    assert generated.isdisjoint({"novacron-access-rollout", "novacron-access-refresh"})
 
 
 def test_on_call_roles_are_bound_only_to_operators() -> None:
-    bindings = bound_groups(on_call_region("3.6.0"))
+    bindings = bound_groups(on_call_region())
     assert bindings == bound_groups(REGION) | {
         ("novacron-access-rollout", "novacron"): {"platform"},
         ("novacron-access-refresh", "novacron"): {"platform"},
@@ -78,18 +73,14 @@ def test_on_call_roles_are_bound_only_to_operators() -> None:
 
 
 def test_operators_cannot_control_the_rollout_of_another_team() -> None:
-    roles = {
-        each["metadata"]["name"]: each
-        for each in access.manifests(on_call_region("3.6.0"))
-        if "rules" in each
-    }
+    roles = {each["metadata"]["name"]: each for each in access.manifests(on_call_region()) if "rules" in each}
     for rule in roles["novacron-access-rollout"]["rules"]:
         assert rule["resourceNames"] == ["novacron-api"]
 
 
 @pytest.mark.parametrize("name", ["novacron-access-rollout", "novacron-access-refresh"])
 def test_on_call_binding_syncs_after_its_admission_policy(name: str) -> None:
-    objects = access.manifests(on_call_region("3.6.0"))
+    objects = access.manifests(on_call_region())
     waves = {each["kind"]: sync_wave(each) for each in objects if each["metadata"]["name"] == name}
     assert waves["RoleBinding"] > waves["ValidatingAdmissionPolicy"]
     assert waves["RoleBinding"] > waves["ValidatingAdmissionPolicyBinding"]

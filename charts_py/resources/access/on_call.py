@@ -13,7 +13,6 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
-from charts_py.contract.version_order import is_older
 from charts_py.contract.waves import Wave
 from charts_py.resources import rbac
 from charts_py.resources.admission import forbid_unless, match_writes, requested_by, validating_policy
@@ -21,9 +20,6 @@ from charts_py.resources.api import rollout
 from charts_py.resources.credentials import accounts
 from charts_py.resources.prerequisites.externals import user_provided_secrets
 from charts_py.resources.rbac import READ, Rule, rule
-
-_GRANTED_SINCE: Final = "3.6"
-"""The permissions follow the region's version, so that upgrading only the generator does not widen access."""
 
 _RELEASE_CONTROLS: Final = ("abort", "promoteFull", "currentStepIndex", "pauseConditions", "controllerPause")
 """The status fields that `abort`, `retry` and `promote` of Argo Rollouts' kubectl plugin patch."""
@@ -36,9 +32,6 @@ _RESTRICTED: Final = "novacron-restricted"
 
 def manifests(region: Region, namespaces: Sequence[str]) -> list[Manifest]:
     """Return the roles and policies. `namespaces` are the namespaces in which operators have access."""
-    if is_older(region.version, _GRANTED_SINCE):
-        return []
-
     groups = list(dict.fromkeys(region.access.operators))
     objects: list[Manifest] = []
     if region.api.is_judged:

@@ -107,7 +107,7 @@ def _pod(region: Region) -> dict[str, Any]:
         _container(region),
         account=names.API,
         priority=names.PRIORITY_SERVING,
-        grace_seconds=shutdown_timing.api_grace_seconds(region.version),
+        grace_seconds=shutdown_timing.API_GRACE_SECONDS,
         affinity=spot.preferred_affinity(region.cloud) if on_spot else None,
         tolerations=[*(spot.tolerations(region.cloud) if on_spot else []), *lost_node.tolerations()],
         topologySpreadConstraints=[_spread(labels.ZONE), _spread(labels.HOSTNAME)],

@@ -241,7 +241,9 @@ def test_gateway_on_aws_is_internet_facing_only_if_the_api_has_a_public_host():
 def test_gateway_that_the_fleet_file_made_internal_stays_internal(user_values):
     region = replace(PUBLIC, add_ons=AddOns(istio=AddOnSettings(values={"gateway": user_values})))
     unexposed = {**values(REGION, "gateway"), "podAnnotations": gateway_metrics.pod_annotations()}
-    assert values(region, "gateway") == {**unexposed, **user_values}
+    gateway = values(region, "gateway")
+    del gateway["env"], gateway["terminationGracePeriodSeconds"]  # these only delay the pod's shutdown
+    assert gateway == {**unexposed, **user_values}
 
 
 WITH_BACKUPS = replace(REGION, backup=Backup(enabled=True, bucket=Bucket(name="backups", region="x")))

@@ -12,7 +12,7 @@ from charts_py.contract import labels, names
 from charts_py.contract.access import ports
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
-from charts_py.contract.region import Region, operator_restarts_members
+from charts_py.contract.region import Region
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
 from charts_py.resources import certificates, pods, rbac, volumes
 from charts_py.resources.admission import match_writes, validating_policy
@@ -89,9 +89,8 @@ def _stateful_set(region: Region) -> Manifest:
         pvc_name=names.CONSENSUS_DATA,
         min_ready_seconds=10,
     )
-    if operator_restarts_members(region):
-        # A rolling update would delete a healthy member while another one is down.
-        spec["updateStrategy"] = {"type": "OnDelete"}
+    # A rolling update would delete a healthy member while another one is down.
+    spec["updateStrategy"] = {"type": "OnDelete"}
     return _object(
         "apps/v1",
         "StatefulSet",

@@ -25,7 +25,6 @@ from charts_py.contract.schema.setting import to_plain_data
 from charts_py.contract.settings.additions import patch_keys
 from charts_py.contract.settings.dwcp import AgentConfig, History, Host, HostQuota, Peer, Recovery
 from charts_py.contract.settings.workloads import AgentVolume, Store
-from charts_py.contract.version_order import is_older
 from charts_py.resources import certificates, pods
 from charts_py.resources.dwcp import agent_pod, host_network, peers
 from charts_py.resources.dwcp import store as dwcp_store
@@ -169,14 +168,7 @@ def _pod(region: Region) -> dict[str, Any]:
 
 
 def _eligible_nodes(region: Region) -> dict[str, Any]:
-    """Avoid the nodes where an agent cannot start, because it would keep the region from becoming Ready.
-
-    A restart empties the agents' scratch volumes. A region therefore gets these fields together with the
-    images of 3.5, which restart the agents anyway.
-    """
-    if is_older(region.version, "3.5"):
-        return {}
-
+    """Avoid the nodes where an agent cannot start, because it would keep the region from becoming Ready."""
     virtual_nodes = region.cloud.virtual_nodes
     return {
         "nodeSelector": {labels.OS: "linux"},

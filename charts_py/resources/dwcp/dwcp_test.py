@@ -34,14 +34,10 @@ def test_configuration_change_does_not_restart_agents():
     assert template() == template(changed)
 
 
-def test_agents_avoid_windows_and_fargate_only_with_images_that_restart_them_anyway():
-    unchanged = template(replace(LAB, provider="aws", version="3.4.9"))["spec"]
-    assert not unchanged.keys() & {"nodeSelector", "affinity"}
-
-    for version in ("3.5.0-rc.1", "3.10.0", "4.0.0"):
-        upgraded = template(replace(LAB, provider="aws", version=version))["spec"]
-        assert upgraded["nodeSelector"] == {"kubernetes.io/os": "linux"}
-        assert "'operator': 'NotIn', 'values': ['fargate']" in str(upgraded["affinity"])
+def test_agents_avoid_windows_and_fargate():
+    pod = template(replace(LAB, provider="aws"))["spec"]
+    assert pod["nodeSelector"] == {"kubernetes.io/os": "linux"}
+    assert "'operator': 'NotIn', 'values': ['fargate']" in str(pod["affinity"])
 
 
 def test_voter_count_does_not_change_agent_manifests():

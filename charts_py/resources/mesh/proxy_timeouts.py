@@ -15,7 +15,6 @@ from typing import Final
 from charts_py.contract import labels, names
 from charts_py.contract.access import http_paths
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.processes import shutdown_timing
 from charts_py.contract.region import Region
 from charts_py.resources.mesh.envoy_filter import http_settings
 from charts_py.resources.network import dns
@@ -30,8 +29,6 @@ _envoy_filter: Final = partial(http_settings, _HTTP_SETTINGS)
 
 
 def manifests(region: Region) -> list[Manifest]:
-    if not shutdown_timing.finishes_slow_downloads(region.version):
-        return []
     objects = [_envoy_filter(names.API, names.NAMESPACE, labels.selector(names.API), "SIDECAR_INBOUND")]
     if hosts := dns.api_hosts(region):
         # Other applications may share the gateway. One filter chain serves all hosts of the API.

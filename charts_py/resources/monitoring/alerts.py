@@ -624,7 +624,6 @@ ALERTS: Final = (
     Alert(
         name="NovaCronBackupCheckFailed",
         app=names.CONSENSUS_BACKUP,
-        # An absent metric is no failure, because an operator before 3.7 does not export it.
         expression=f"time() - max({series(metrics.BACKUP_CHECK_TIME)}) > 900",
         for_duration="30m",
         summary="The operator cannot check the volumes' backups",

@@ -2,7 +2,7 @@ from charts_py.contract import names
 from charts_py.contract.region import Region
 from charts_py.resources.operator import delivery_operator
 
-HUB = Region(environment="hub", name="hub", cluster="hub", version="3.0.0")
+HUB = Region(environment="hub", name="hub", cluster="hub", version="3.7.0")
 
 
 def test_delivery_operator_can_modify_only_clusters_statuses_and_its_lease():

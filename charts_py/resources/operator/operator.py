@@ -10,7 +10,7 @@ from charts_py.contract import names
 from charts_py.contract.access.certificates import operator_issued_secrets
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
-from charts_py.contract.region import Region, RegionSettings, operator_restarts_members
+from charts_py.contract.region import Region, RegionSettings
 from charts_py.contract.schema.setting import to_plain_data
 from charts_py.contract.settings.compute import compute
 from charts_py.contract.settings.crds import ClusterMesh, ClusterMonitoring, NovaCronClusterSpec
@@ -95,7 +95,7 @@ def _workload_rules(region: Region) -> list[dict[str, Any]]:
         rule("apps", ["statefulsets"], _WATCH, names.CONSENSUS, names.DWCP_STORE),
         rule("apps", ["statefulsets/scale"], ["patch"], names.CONSENSUS),
         rule("", ["pods"], _WATCH),
-        *(_member_update_rules() if operator_restarts_members(region) else []),
+        *_member_update_rules(),
         rule("", ["persistentvolumeclaims"], [*_WATCH, "patch"]),
         rule("", ["events"], ["create", "list"]),
         *_secret_rules(

@@ -133,7 +133,7 @@ def gateway(region: Region) -> Values:
         # Self-heal ignores the order of the charts, and a gateway pod that precedes istiod never gets an
         # image. A change of the values follows that order, and replaces such pods.
         values.setdefault("podAnnotations", {})[labels.RECOVERING] = "true"
-    if region.api.host is not None and shutdown_timing.finishes_slow_downloads(region.version):
+    if region.api.host is not None:
         values.update(_gateway_shutdown(region))
     return values
 

@@ -21,7 +21,7 @@ def regions(directory: Path, *entries: dict[str, Any], **defaults: Any) -> tuple
         for name in ("there", "yonder")
     ]
     source = {"name": "here", "vms": list(entries), "network": {"dwcpCIDRs": ["198.51.100.0/24"]}}
-    fleet = {"environment": "lab", "version": "3.0.0", "defaults": defaults or TRUSTED}
+    fleet = {"environment": "lab", "version": "3.7.0", "defaults": defaults or TRUSTED}
     (directory / "lab.yaml").write_text(json.dumps({**fleet, "regions": [source, *others]}))
     return read_fleet(directory)[0].regions
 

@@ -125,7 +125,7 @@ class Progress:
     snapshot_pod: str = ""
     """The UID of the pod whose copy of the snapshot has passed the test."""
     keys: int | None = None
-    """The number of permanent keys in the snapshot. Images before 3.4 do not count them."""
+    """The number of permanent keys in the snapshot. Progress that an earlier release stored can lack it."""
     lease: Manifest | None = None
     """The bootstrap Lease of the existing volumes that the members get, if it is known."""
 

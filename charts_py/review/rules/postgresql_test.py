@@ -8,7 +8,7 @@ from tests.fakes.reviewed_change import manifest, ratings, verdicts
 
 FLEET = """
 environment: lab
-version: 3.4.0
+version: 3.7.0
 defaults:
   backup: {enabled: true, bucket: {name: backups, region: us-east-1}}
   postgresql: {image: registry.example.com:5000/postgresql:%s}

@@ -77,7 +77,7 @@ spec:
           labelSelector: {matchLabels: {app: novacron-api}}
       containers:
         - name: api
-          image: registry.example:5000/novacron/api:3.0.0
+          image: registry.example:5000/novacron/api:3.7.0
           ports:
             - {name: http, containerPort: 8080}
             - {name: metrics, containerPort: 8081}
@@ -154,7 +154,7 @@ spec:
       securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: consensus
-          image: novacron/consensus:3.0.0@sha256:0000000000000000000000000000000000000000000000000000000000000000
+          image: novacron/consensus:3.7.0@sha256:0000000000000000000000000000000000000000000000000000000000000000
           ports:
             - {name: http, containerPort: 9090}
             - {name: metrics, containerPort: 8081}

@@ -92,6 +92,9 @@ scale-target-shared:
   - - HorizontalPodAutoscaler.autoscaling shop/a
     - &scaler {spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}}
   - [HorizontalPodAutoscaler.autoscaling shop/b, *scaler]
+runtime-image-unsupported:
+  - - Deployment.apps shop/web
+    - spec: {template: {spec: {containers: [{name: web, image: "novacron/api:3.6.0"}]}}}
 secret-in-plain-text: [[Secret shop/web, {stringData: *password}]]
 self-deleting-object: [[Job.batch shop/once, {spec: {ttlSecondsAfterFinished: 60}}]]
 toleration-invalid: [[Pod shop/web, {spec: {tolerations: [{operator: Exists, value: a}]}}]]

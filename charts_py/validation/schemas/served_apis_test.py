@@ -10,7 +10,7 @@ def apis(*crds):
                 environment="lab",
                 name="east",
                 cluster="east",
-                version="3.0.0",
+                version="3.7.0",
                 runtime=False,
                 existing=existing,
             )

@@ -63,12 +63,9 @@ class RegionObservations:
     """Messages about clocks that differ."""
 
 
-def has_store(spec: Mapping[str, Any]) -> bool:
-    """Return whether a NovaCronRegion with this spec should have a replica store.
-
-    It has none if the agents are disabled or if an older version deployed the region.
-    """
-    return "store" in spec and spec["dwcp"].get("enabled", True)
+def has_dwcp(spec: Mapping[str, Any]) -> bool:
+    """Return whether a NovaCronRegion with this spec should have node agents and a replica store."""
+    return bool(spec["dwcp"].get("enabled", True))
 
 
 def has_rollout(region: Manifest) -> bool:
@@ -105,7 +102,7 @@ def build_status(region: Manifest, observed: RegionObservations, now: float) -> 
         return {**previous, **build_conditions(region, errors, now), "consensus": members}
     nodes: int = spec["dwcp"]["acp"]["nodes"]
     voters = _effective_voters(observed.desired, nodes)
-    with_agents: bool = spec["dwcp"].get("enabled", True)
+    with_agents = has_dwcp(spec)
     min_replicas: int = spec.get("api", {}).get("minReplicas", 1)
     if has_rollout(region):
         api = observed.rollout
@@ -119,7 +116,7 @@ def build_status(region: Manifest, observed: RegionObservations, now: float) -> 
         **({names.DWCP: workload_status.daemon_set_health(observed.daemon_set)} if with_agents else {}),
         **(
             {names.DWCP_STORE: workload_status.store_health(observed.store, observed.lost_volumes)}
-            if has_store(spec)
+            if with_agents
             else {}
         ),
     }

@@ -12,7 +12,7 @@ from typing import Any
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.schema.quantity import parse
-from dwcp_runtime.operator.decisions.region_status import has_store
+from dwcp_runtime.operator.decisions.region_status import has_dwcp
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -40,7 +40,7 @@ def desired_sizes(spec: Mapping[str, Any], *, stateful_set: Manifest | None) -> 
     pods = 0 if stateful_set is None else stateful_set["spec"].get("replicas", 1)
     size = spec["consensus"]["volume"]["size"]
     sizes = {names.consensus_claim(f"{names.CONSENSUS}-{ordinal}"): size for ordinal in range(pods)}
-    if has_store(spec):
+    if has_dwcp(spec):
         sizes[f"{names.DWCP_DATA}-{names.DWCP_STORE}-0"] = spec["store"]["volume"]["size"]
     return sizes
 

@@ -16,7 +16,8 @@ def pvc(ordinal, size, *, storage_class="fast", phase="Bound"):
 
 
 def plan_for(*pvcs):
-    spec, stateful_set = {"consensus": {"volume": {"size": "20Gi"}}}, {"spec": {"replicas": 3}}
+    spec = {"consensus": {"volume": {"size": "20Gi"}}, "dwcp": {"enabled": False}}
+    stateful_set = {"spec": {"replicas": 3}}
     return plan_expansion(
         desired=desired_sizes(spec, stateful_set=stateful_set), pvcs=pvcs, expandable={"fast": True}
     )

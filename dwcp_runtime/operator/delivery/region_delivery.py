@@ -11,9 +11,10 @@ from dataclasses import dataclass, replace
 from http import HTTPStatus
 from typing import Any, Final
 
-from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.region import Region, operator_restarts_members
+from charts_py.contract.region import Region
+from charts_py.contract.supported_versions import OLDEST_VERSION, is_unsupported, unsupported_message
+from charts_py.contract.version import VERSION
 from dwcp_runtime.operator.decisions.conditions import (
     ComponentHealth,
     Health,
@@ -45,7 +46,6 @@ from dwcp_runtime.operator.delivery.remote_cluster import (
     object_path,
 )
 from dwcp_runtime.operator.kube.client import KubeError
-from dwcp_runtime.operator.kube.kind import PODS, STATEFUL_SETS
 
 SETTLE_SECONDS: Final = 2.0
 """For this long after an apply, the status from the region's own operator may still describe the old
@@ -56,6 +56,8 @@ UNREACHABLE_AFTER_SECONDS: Final = 20.0
 """A region is degraded once its cluster has not responded for this long."""
 
 ROLLOUT_POLL_SECONDS: Final = 2.0
+
+REASON_VERSION_UNSUPPORTED: Final = "VersionUnsupported"
 
 
 UNREADY_POLL_SECONDS: Final = 5.0
@@ -113,10 +115,6 @@ class RegionDelivery:
         """
         self._unreachable_since: float | None = None
         """The event loop time at which the cluster stopped responding."""
-        self._next_replacement_at = asyncio.get_running_loop().time() + SETTLE_SECONDS
-        """The earliest time at which the next etcd pod may be replaced. Until then, the reported state of the
-        pods may predate the last replacement.
-        """
         self._last_requested: tuple[Region, str] | None = None
         """The settings and version of the last delivery attempt."""
         self._applied_key: Hashable = None
@@ -131,6 +129,12 @@ class RegionDelivery:
         Raises:
             KubeError: A request to the region's cluster failed.
         """
+        assert desired.region is not None
+        if is_unsupported(desired.region.version):
+            message = f"{unsupported_message(desired.region.version)}; set spec.version to {VERSION}"
+            self._set_problem(Health.DEGRADED, REASON_VERSION_UNSUPPORTED, message)
+            return RESYNC_INTERVAL_SECONDS
+
         cluster = await self._connect(secret)
         if cluster is None:
             return RESYNC_INTERVAL_SECONDS
@@ -244,14 +248,13 @@ class RegionDelivery:
         effective, skipped = without_missing_add_ons(region, cluster.apis.groups, running_spec)
         effective = replace(effective, version=version)
         running = upgrade_order.workload_versions(cluster.live)
+        _refuse_unsupported([version, *running.values()])
         step = upgrade_order.next_upgrade_step(
             version, running, await self._rollout_states(cluster, running, version)
         )
         if not paused:
             async with self._limits.applies:
                 await self._apply(cluster, effective, step, existing)
-            if names.CONSENSUS in step.waits_for and not operator_restarts_members(effective):
-                await self._replace_member(cluster)
         wait_reason = (
             f"the region stays at {version} until the regions before it are ready at {region.version}"
         )
@@ -319,8 +322,6 @@ class RegionDelivery:
         ):
             await self._claim(cluster, manifests)
             manifests = [each for each in manifests if changes.object_id(each) not in cluster.shared]
-        if names.CONSENSUS in (*step.starting, *step.waits_for):
-            manifests = [_with_on_delete_strategy(each) for each in manifests]
         region_objects = [each for each in manifests if each["kind"] == objects.REGION_KIND]
         prerequisites = manifests[: manifests.index(region_objects[0])]
         await cluster.apply(prerequisites)
@@ -337,19 +338,6 @@ class RegionDelivery:
     async def _claim(self, cluster: RemoteCluster, manifests: Sequence[Manifest]) -> None:
         await cluster.claim(manifests, delivered=self._delivered)
         self._delivered = True
-
-    async def _replace_member(self, cluster: RemoteCluster) -> None:
-        stateful_set = await cluster.kube.find(STATEFUL_SETS.object_path(names.CONSENSUS))
-        now = asyncio.get_running_loop().time()
-        if stateful_set is None or now < self._next_replacement_at:
-            return
-        pod_list = await cluster.kube.get(PODS.path, {"labelSelector": f"{labels.APP}={names.CONSENSUS}"})
-        pods = {each["metadata"]["name"]: each for each in pod_list.get("items") or []}
-        status = ((cluster.region or {}).get("status") or {}).get("consensus") or {}
-        if (pod := upgrade_order.next_pod_to_replace(list(pods.values()), stateful_set, status)) is not None:
-            self._next_replacement_at = now + stateful_set["spec"].get("minReadySeconds", 0) + SETTLE_SECONDS
-            # Delete by UID, because the pod's replacement has the same name.
-            await cluster.kube.delete(PODS.object_path(pod), pods[pod]["metadata"])
 
     def _record_observation(
         self,
@@ -433,15 +421,14 @@ class RegionDelivery:
 _WORKLOAD_KINDS: Final = frozenset({"StatefulSet", "DaemonSet", "Deployment"})
 
 
-def _with_on_delete_strategy(manifest: Manifest) -> Manifest:
-    """Set the consensus StatefulSet's update strategy to OnDelete, and return other objects unchanged.
-
-    If the region's own operator is too old to replace the pods, the delivery operator does so during an
-    upgrade.
-    """
-    if manifest["kind"] != "StatefulSet" or manifest["metadata"]["name"] != names.CONSENSUS:
-        return manifest
-    return {**manifest, "spec": {**manifest["spec"], "updateStrategy": {"type": "OnDelete"}}}
+def _refuse_unsupported(versions: Sequence[str]) -> None:
+    """An upgrade would apply the current manifests to the workloads that still wait at an old version."""
+    for version in filter(is_unsupported, versions):
+        message = (
+            f"the region runs {version}, and this operator can only manage {OLDEST_VERSION} or newer. "
+            f"Upgrade the region with the delivery operator of NovaCron {OLDEST_VERSION} first"
+        )
+        raise ReconcileBlockedError(message, reason=REASON_VERSION_UNSUPPORTED)
 
 
 async def _adopt_region_data(cluster: RemoteCluster) -> dict[ObjectId, Metadata]:

@@ -45,7 +45,7 @@ class _Fleet:
     """The settings that the steps change. `regions` maps each cluster to the name of its region."""
 
     members: tuple[str, ...] = ()
-    version: str = "3.1.0"
+    version: str = "3.7.0"
     regions: Mapping[str, str] = field(default_factory=lambda: {cluster: cluster for cluster in MEMBERS})
     handover: bool = False
     has_variable: bool = False
@@ -172,10 +172,10 @@ def _check_enabling(scenario: _Scenario) -> None:
 
 
 def _check_release(scenario: _Scenario) -> None:
-    scenario.merge(replace(scenario.fleet, version="3.1.1", handover=False, has_variable=True))
+    scenario.merge(replace(scenario.fleet, version="3.7.1", handover=False, has_variable=True))
     for cluster in MEMBERS:
         history = sorted(map(identity, scenario.federation.revisions(cluster).values()))
-        check_equal(f"the pod templates in {cluster}", [(cluster, "3.1.0"), (cluster, "3.1.1")], history)
+        check_equal(f"the pod templates in {cluster}", [(cluster, "3.7.0"), (cluster, "3.7.1")], history)
 
 
 def _check_rename(scenario: _Scenario) -> None:

@@ -49,7 +49,7 @@ class Fleet:
         """Replace the fleet file with these excerpts, and run `novacron synth`."""
         required = {
             "environment": ENVIRONMENT,
-            "version": "3.1.0",
+            "version": "3.7.0",
             "images": {"registry": "registry.example.com/team"},
             "argocd": {"mode": "hub", "repoURL": self.repository_url},
             "defaults": {"security": {"certificates": "self-signed"}, "dwcp": {"acp": {"nodes": 1}}},

@@ -46,7 +46,7 @@ def test_upgrade_keeps_every_object_and_drops_only_the_source_map(upgrade):
 def test_explain_names_the_same_line_of_the_app_before_and_after_the_upgrade(upgrade, released):
     before = novacron_output(Repository(root=released), "explain", "lab.lab-1")
     assert "fleet/app/main.py" in before
-    assert novacron_output(upgrade.repository, "explain", "lab.lab-1") == before
+    assert novacron_output(upgrade.repository, "explain", "lab.lab-1") == before.replace("3.1.0", "3.7.0")
 
 
 @pytest.mark.slow

@@ -24,7 +24,7 @@ def only_object(files, kind, name):
     return manifest
 
 
-def test_upgrade_deletes_and_restarts_nothing_is_not_refused_and_widens_no_access(upgrade):
+def test_upgrade_deletes_nothing_restarts_only_the_runtime_and_hides_no_access(upgrade):
     assert objects(upgrade.before).keys() <= objects(upgrade.after).keys()
     assert upgrade.effects <= {"created", "patched in place"}
     assert_no_unreported_access(upgrade)

@@ -22,6 +22,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.tools]
 
 OVERRIDE, HELD_BY = "novacron.io/override", "novacron.io/held-by"
 SHOP = ("override", "--layer", "app/shop", "--region", "lab-2")
+REMOVE_CORE = ("override", "--layer", "core", "--region", "lab-4", "--remove")
+"""That override pins the images of 3.6.0."""
 
 
 @pytest.fixture(scope="module")
@@ -29,7 +31,7 @@ def upgrade(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch:
         # The fleet's app runs helm.
         patch.setenv("PATH", str(build.BIN), prepend=os.pathsep)
-        yield run_upgrade("v3_6_0/repository", tmp_path_factory.mktemp("upgrade"))
+        yield run_upgrade("v3_6_0/repository", tmp_path_factory.mktemp("upgrade"), REMOVE_CORE)
 
 
 @pytest.fixture
@@ -75,7 +77,7 @@ def synth_and_diff(repository):
     return json.loads(novacron_output(repository, "diff", "HEAD", "--json"))["verdicts"]
 
 
-def test_upgrade_deletes_and_restarts_nothing_is_not_refused_and_widens_no_access(upgrade):
+def test_upgrade_deletes_nothing_restarts_only_the_runtime_and_hides_no_access(upgrade):
     assert upgrade.before.keys() <= upgrade.after.keys()
     assert objects(upgrade.before).keys() <= objects(upgrade.after).keys()
     assert upgrade.effects <= {"created", "patched in place", "not applied"}
@@ -104,19 +106,18 @@ def test_upgrade_exposes_the_same_hosts_and_paths_of_the_api(upgrade):
     assert exposure(upgrade.after) == (gateways, routes)
 
 
-def test_upgrade_keeps_the_checksum_of_the_etcd_pod_template(upgrade):
-    def checksums(files):
-        return {
-            key.name: each["spec"]["monitoring"]["labels"]["novacron.io/consensus-checksum"]
-            for (_, key), each in objects(files).items()
-            if key.kind == "NovaCronRegion"
-        }
+def test_override_that_pins_the_old_images_is_refused(released, monkeypatch):
+    monkeypatch.setenv("PATH", str(build.BIN), prepend=os.pathsep)
+    novacron_output(released, "release", "3.7.0")
 
-    assert checksums(upgrade.before).keys() == {"lab-1", "lab-2", "lab-4"}
-    assert checksums(upgrade.after) == checksums(upgrade.before)
+    result = released.novacron("synth")
+
+    assert result.returncode == 2
+    assert "overrides.lab-4" in result.stderr
+    assert ":3.6.0 is older than 3.7.0" in result.stderr
 
 
-def test_upgrade_keeps_the_overrides_and_the_hold_in_force(upgrade, released):
+def test_upgrade_keeps_a_teams_override_and_its_hold_in_force(upgrade, released):
     good = commit_of(released, "good")
     assert pins(released) == {
         "novacron-lab-lab-2-app-shop": good,
@@ -124,11 +125,8 @@ def test_upgrade_keeps_the_overrides_and_the_hold_in_force(upgrade, released):
         "novacron-lab-lab-4-core": good,
     }
     before, after = applications(released), applications(upgrade.repository)
-    for name in pins(released):
+    for name in pins(released).keys() - {"novacron-lab-lab-4-core"}:
         assert after[name] == before[name]
-
-    kept = [verdict for verdict in upgrade.verdicts if verdict["effect"] == "not applied"]
-    assert {cluster for verdict in kept for cluster in verdict["clusters"]} == {"lab/lab-4"}
 
 
 def test_status_lists_the_overrides_in_the_released_applications(merged, released, monkeypatch):
@@ -153,7 +151,7 @@ def test_status_lists_the_overrides_in_the_released_applications(merged, release
     output = novacron_output(merged, "status")
     in_effect = rf"^lab/(\S+) in (\S+): the override {commit_of(released, 'good')[:8]} .* is in effect\.(.*)"
     listed = re.findall(in_effect, output, re.MULTILINE)
-    assert listed == [("app/shop", "lab-2", " It holds lab-4."), ("core", "lab-4", "")]
+    assert listed == [("app/shop", "lab-2", " It holds lab-4.")]
 
 
 def test_override_in_the_fleet_file_can_be_replaced(merged):
@@ -167,16 +165,8 @@ def test_override_in_the_fleet_file_can_be_replaced(merged):
     assert (web["effect"], web["clusters"]) == ("rolling restart", ["lab/lab-2"])
 
 
-def test_removing_an_override_from_the_fleet_file_releases_its_held_region_and_keeps_the_other(merged):
+def test_removing_an_override_from_the_fleet_file_releases_its_held_region(merged):
     novacron_output(merged, *SHOP, "--remove")
     merged.synth()
 
-    assert pins(merged) == {"novacron-lab-lab-4-core": commit_of(merged, "good")}
-
-
-def test_region_that_rejoins_after_the_upgrade_loses_no_object(merged):
-    novacron_output(merged, "override", "--layer", "core", "--region", "lab-4", "--remove")
-    verdicts = synth_and_diff(merged)
-
-    effects = {each["effect"] for each in verdicts if "lab/lab-4" in each["clusters"]}
-    assert effects == {"created", "patched in place"}
+    assert pins(merged) == {}

@@ -1,4 +1,4 @@
-"""Report container images that the generated image policy would reject, before they stall a rollout."""
+"""Report container images that are too old, or that the generated image policy would reject."""
 
 from __future__ import annotations
 
@@ -10,11 +10,23 @@ from charts_py.contract.accessors import mapping, mappings, text, texts
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.schema.patterns import IMAGE_DIGEST
+from charts_py.contract.supported_versions import is_unsupported_image, unsupported_message
+from charts_py.contract.version import VERSION
 from charts_py.inputs.documents import parse_json
 from charts_py.resources.image_policy import NAMESPACES
 from charts_py.validation.checks.cluster_view import POD, ClusterView
 from charts_py.validation.checks.pods import CONTAINERS
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+
+
+@rule("runtime-image-unsupported", RuleSeverity.ERROR, per_object=True)
+def runtime_image_unsupported(view: ClusterView) -> Iterator[Problem]:
+    """No container in a fleet runs a NovaCron image whose tag is older than the oldest supported version."""
+    if not view.in_fleet:
+        return
+    for owner, field, image in view.fields(POD, f"{CONTAINERS}.image"):
+        if is_unsupported_image(text(image)):
+            yield owner, field, f"{unsupported_message(text(image))}; use the tag {VERSION}"
 
 
 @rule("image-not-allowed", RuleSeverity.ERROR)

@@ -17,7 +17,7 @@ PIN = ImagePin(digest="sha256:" + "a" * 64)
 
 def lab(registries, **settings):
     policy = ImagePolicy(registries=registries) if registries else None
-    identity = {"environment": "lab", "name": "lab-1", "cluster": "lab-1", "version": "3.0.0"}
+    identity = {"environment": "lab", "name": "lab-1", "cluster": "lab-1", "version": "3.7.0"}
     return Region(**identity, image_policy=policy, **settings)
 
 

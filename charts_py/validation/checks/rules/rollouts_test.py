@@ -22,7 +22,7 @@ def region_objects(strategy):
         environment="lab",
         name="lab-1",
         cluster="lab-1",
-        version="3.0.0",
+        version="3.7.0",
         api=Api(strategy=strategy, host="api.lab.example"),
         monitoring=Monitoring(prometheus=True),
         service_mesh=ServiceMesh(enabled=True),

@@ -1,4 +1,4 @@
-"""Decide the order of an upgrade: across regions, across a region's workloads, and across its etcd pods."""
+"""Decide the order of an upgrade: across regions, and across a region's workloads."""
 
 from __future__ import annotations
 
@@ -8,9 +8,7 @@ from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest, ObjectId
-from dwcp_runtime.operator.decisions.conditions import is_condition_true
 from dwcp_runtime.operator.decisions.delivery.changes import LiveObject
-from dwcp_runtime.operator.decisions.update_plan import REVISION_LABEL
 
 WORKLOAD_ORDER: Final = ((names.CONSENSUS,), (names.DWCP, names.DWCP_STORE), (names.API,))
 """Groups of workloads in upgrade order. The workloads in one group are upgraded together."""
@@ -127,43 +125,3 @@ def target_versions(desired: str, regions: Sequence[RegionVersion]) -> dict[str,
     if first.ready and all(each.ready for each in started):
         return {**versions, first.name: desired}
     return versions
-
-
-def next_pod_to_replace(
-    pods: Sequence[Manifest], stateful_set: Manifest, consensus: Mapping[str, Any]
-) -> str | None:
-    """Return the name of the etcd pod to replace now, or None to wait.
-
-    Pods are replaced one at a time, the leader last, and never while another member is down. An outdated pod
-    that is not ready is replaced immediately, because that cannot make things worse.
-
-    Args:
-        consensus: The `consensus` section of the region's status.
-    """
-    status, replicas = stateful_set.get("status") or {}, stateful_set["spec"].get("replicas", 1)
-    if status.get("observedGeneration") != stateful_set["metadata"]["generation"]:
-        return None
-    revision = status.get("updateRevision")
-    outdated = [each for each in pods if each["metadata"].get("labels", {}).get(REVISION_LABEL) != revision]
-    by_ordinal: list[str] = sorted(
-        (each["metadata"]["name"] for each in outdated), key=_ordinal, reverse=True
-    )
-    down = {each["metadata"]["name"] for each in pods if not _is_ready(each)}
-    if broken := [name for name in by_ordinal if name in down]:
-        return broken[0]
-    voters = consensus.get("members", 0)
-    # A pod that has just become ready may still fail, so it counts only after `minReadySeconds`.
-    if down or not by_ordinal or status.get("availableReplicas", 0) != replicas:
-        return None
-    if not voters or consensus.get("healthy", 0) != voters:
-        return None
-    leader = consensus.get("leader")
-    return next((name for name in by_ordinal if name != leader), by_ordinal[0])
-
-
-def _ordinal(pod: str) -> int:
-    return int(pod.rpartition("-")[2])
-
-
-def _is_ready(pod: Manifest) -> bool:
-    return "deletionTimestamp" not in pod["metadata"] and is_condition_true(pod.get("status"), "Ready")

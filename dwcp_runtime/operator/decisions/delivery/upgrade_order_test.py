@@ -3,7 +3,6 @@ import pytest
 from charts_py.contract import names
 from dwcp_runtime.operator.decisions.delivery.upgrade_order import (
     RegionVersion,
-    next_pod_to_replace,
     next_upgrade_step,
     target_versions,
 )
@@ -77,43 +76,3 @@ def test_rollback_starts_in_the_region_where_the_upgrade_failed():
 def test_fix_version_goes_first_to_the_region_where_the_upgrade_failed():
     regions = [region("a", NEW), region("b", NEW, OLD, ready=False), region("c")]
     assert regions_with_target(regions, "3.1.1") == {"b"}
-
-
-def pods(revisions, down=()):
-    return [
-        {
-            "metadata": {"name": f"c-{ordinal}", "labels": {"controller-revision-hash": revision}},
-            "status": {"conditions": [{"type": "Ready", "status": "False" if ordinal in down else "True"}]},
-        }
-        for ordinal, revision in enumerate(revisions)
-    ]
-
-
-def stateful_set(revision="n", *, available=3, observed=2):
-    status = {"observedGeneration": observed, "updateRevision": revision, "availableReplicas": available}
-    return {"metadata": {"generation": 2}, "spec": {"replicas": 3}, "status": status}
-
-
-HEALTHY = {"members": 3, "healthy": 3, "leader": "c-2"}
-
-
-def test_etcd_pods_are_replaced_one_at_a_time_and_the_leader_last():
-    assert next_pod_to_replace(pods("ooo"), stateful_set(), HEALTHY) == "c-1"
-    assert next_pod_to_replace(pods("ono", down=[1]), stateful_set(), HEALTHY) is None
-    assert next_pod_to_replace(pods("ono"), stateful_set(), HEALTHY) == "c-0"
-    assert next_pod_to_replace(pods("nno"), stateful_set(), HEALTHY) == "c-2"
-    assert next_pod_to_replace(pods("nnn"), stateful_set(), HEALTHY) is None
-
-
-def test_next_etcd_pod_waits_until_the_previous_one_is_available():
-    assert next_pod_to_replace(pods("oon"), stateful_set(available=2), HEALTHY) is None
-    assert next_pod_to_replace(pods("ooo"), stateful_set(observed=1), HEALTHY) is None
-
-
-def test_no_etcd_pod_is_replaced_while_a_member_is_down():
-    assert next_pod_to_replace(pods("ooo"), stateful_set(), {**HEALTHY, "healthy": 2}) is None
-    assert next_pod_to_replace(pods("ooo"), stateful_set(), {}) is None
-
-
-def test_unready_outdated_etcd_pod_is_replaced_immediately():
-    assert next_pod_to_replace(pods("oob", down=[2]), stateful_set("o"), {**HEALTHY, "healthy": 2}) == "c-2"
