@@ -125,6 +125,7 @@ class ConsensusClient:
         Raises:
             ConflictError: The key does not match `if_revision`.
             LeaseEndedError: The lease was revoked or may have expired.
+            RefusedError: The value is too large.
             UnknownOutcomeError: The write may or may not have taken effect.
         """
         return (await self.commit([Put(key, value, lease)], _condition(key, if_revision))).revision
@@ -167,6 +168,7 @@ class ConsensusClient:
         Raises:
             ConflictError: A key does not match `if_revisions`.
             LeaseEndedError: The lease of a `Put` was revoked or may have expired.
+            RefusedError: A value or the transaction is too large.
             UnknownOutcomeError: The transaction may or may not have taken effect.
         """
         conditions = if_revisions or {}
@@ -203,9 +205,7 @@ class ConsensusClient:
                 return Listing(revision=page["revision"], entries=entries)
             target = f"{first}&after={next_page['after']}&revision={next_page['revision']}"
 
-    def watch(
-        self, prefix: str, *, after: int, report_stalls: bool = False, tell_silence: bool = False
-    ) -> AsyncIterator[Changes]:
+    def watch(self, prefix: str, *, after: int, report_stalls: bool = False) -> AsyncIterator[Changes]:
         """Stream every change to the keys that start with `prefix`.
 
         If a member stops or loses its quorum, the watch resumes on another member without missing or
@@ -217,12 +217,11 @@ class ConsensusClient:
                 you processed.
             report_stalls: Also yield empty `Changes` when the watch stalls or recovers. After 15 seconds
                 without contact, `silence` holds the reason; on recovery, it is None.
-            tell_silence: The earlier name of `report_stalls`.
 
         Raises:
             HistoryLostError: The changes since `after` are no longer available.
         """
-        return _watch(self._members, prefix, after, report_stalls or tell_silence)
+        return _watch(self._members, prefix, after, report_stalls)
 
 
 def _condition(key: str, revision: int | None) -> dict[str, int]:

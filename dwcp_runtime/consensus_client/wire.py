@@ -26,6 +26,9 @@ from dwcp_runtime.consensus_client.errors import (
 REVISION_HEADER: Final = "Novacron-Revision"
 """The response header with the current etcd revision."""
 
+MAX_BODY_BYTES: Final = 4 << 20
+"""The limit for a transaction's request body. Percent-encoding can triple the size of a key."""
+
 _LASTING_REFUSALS: Final = frozenset({*range(300, 400), 400, 401, 403, 414, 431})
 """Statuses with which a proxy would also reject the next attempt."""
 
@@ -104,8 +107,19 @@ def _describe_foreign(response: Response) -> str:
 
 
 def encode_transaction(conditions: Mapping[str, int], writes: Sequence[Write]) -> bytes:
+    """Return the request body, or raise RefusedError if no member would read it.
+
+    A member responds before such a body has arrived. The connection can then break, which would leave the
+    outcome unknown.
+    """
     comparisons = [{"key": encode_key(key), "revision": revision} for key, revision in conditions.items()]
-    return msgspec.json.encode({"if": comparisons, "do": [_encode_write(write) for write in writes]})
+    body = msgspec.json.encode({"if": comparisons, "do": [_encode_write(write) for write in writes]})
+    if len(body) > MAX_BODY_BYTES:
+        raise RefusedError(
+            f"the write is too large: its request takes {len(body)} bytes; hint: at most 1 MiB per value, "
+            "and 1.4 MB per transaction"
+        )
+    return body
 
 
 def is_repeatable(conditions: Mapping[str, int], writes: Sequence[Write]) -> bool:

@@ -216,12 +216,11 @@ async def test_watch_resumes_on_the_next_member_without_missing_changes(etcd):
         assert received == expected
 
 
-@pytest.mark.parametrize("option", ["report_stalls", "tell_silence"])
-async def test_watch_reports_stall_and_recovery_on_request(etcd, monkeypatch, caplog, option):
+async def test_watch_reports_stall_and_recovery_on_request(etcd, monkeypatch, caplog):
     monkeypatch.setattr(client_module, "WATCH_IDLE_TIMEOUT_SECONDS", 0.3)
     async with connected_client(etcd, members=2) as (client, served):
         start_revision = await client.put("a", b"1")
-        watch = client.watch("", after=start_revision, **{option: True})
+        watch = client.watch("", after=start_revision, report_stalls=True)
         for member in served:
             await member.server.close()
         stalled = await anext(watch)
@@ -301,3 +300,19 @@ async def test_lease_revocation_with_a_lost_response_is_not_reported_as_refused(
         lease = await client.lease()
         with pytest.raises(UnknownOutcomeError):
             await lease.end()
+
+
+@pytest.mark.parametrize("size", [(1 << 20) + 1, 5 << 20])
+async def test_oversized_write_is_refused_without_a_retry(etcd, size):
+    responses = []
+    async with (
+        serving(etcd.client_url) as member,
+        ConsensusClient([member.base], heard=responses.append) as client,
+    ):
+        revision = await client.put("a", b"1")
+        responses.clear()
+        # The condition would make a retry safe.
+        with pytest.raises(RefusedError, match=r"is too large: .*\d+ bytes; hint: at most"):
+            await client.put("a", bytes(size), if_revision=revision)
+        assert len(responses) <= 1
+        assert (await client.get("a")).value == b"1"

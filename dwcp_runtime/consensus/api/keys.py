@@ -23,7 +23,6 @@ from dwcp_runtime.consensus.api.listing import MAX_PAGE_KEYS, MAX_PAGE_KEYS_WITH
 from dwcp_runtime.consensus.api.request_context import RequestContext
 from dwcp_runtime.consensus.api.responses import json_response, json_with_revision, revision_headers
 from dwcp_runtime.consensus.api.transactions import (
-    MAX_BODY_BYTES,
     MAX_VALUE_BYTES,
     Condition,
     Delete,
@@ -34,6 +33,7 @@ from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.formats import messages
 from dwcp_runtime.consensus.etcd.formats.messages import RangeResult, TxnResult
+from dwcp_runtime.consensus_client.wire import MAX_BODY_BYTES
 from dwcp_runtime.process.http_error import HttpError, not_found
 
 DEFAULT_PAGE_KEYS: Final = 100

@@ -86,9 +86,7 @@ class RequestContext:
 
     async def read_body(self, request: web.Request, max_bytes: int) -> bytes:
         """Read the request body. Raises HttpError if it exceeds `max_bytes` or does not arrive in time."""
-        length = request.content_length
-        if length is not None and length > max_bytes:
-            raise too_large(max_bytes)
+        _check_declared_length(request, max_bytes)
         try:
             if request.content.is_eof():
                 # The whole body has already arrived, as it has for most writes, so no timeout is needed.
@@ -96,6 +94,8 @@ class RequestContext:
             else:
                 async with asyncio.timeout(self._body_timeout):
                     body = await request.read()
+        except web.HTTPRequestEntityTooLarge:
+            raise too_large(max_bytes) from None
         except TimeoutError:
             raise HttpError(
                 HTTPStatus.REQUEST_TIMEOUT,
@@ -108,7 +108,11 @@ class RequestContext:
 
     @contextmanager
     def reserve_memory(self, request: web.Request, max_bytes: int) -> Iterator[None]:
-        """Reserve memory for a write with a body of up to `max_bytes`. Raises HttpError if none is left."""
+        """Reserve memory for a write with a body of up to `max_bytes`.
+
+        Raises HttpError if the body is larger, or if no memory is left.
+        """
+        _check_declared_length(request, max_bytes)
         size = WRITE_OVERHEAD_BYTES + (request.content_length or max_bytes)
         if self._in_flight_bytes + size > MAX_IN_FLIGHT_BYTES:
             raise responses.unavailable(
@@ -153,3 +157,8 @@ class RequestContext:
             yield
         except EtcdError as error:
             raise responses.from_etcd_error(error, self.blocking_condition(), writes=writes) from None
+
+
+def _check_declared_length(request: web.Request, max_bytes: int) -> None:
+    if (request.content_length or 0) > max_bytes:
+        raise too_large(max_bytes)

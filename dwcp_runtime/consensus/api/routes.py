@@ -28,11 +28,12 @@ from dwcp_runtime.consensus.api.keys import KeyHandlers
 from dwcp_runtime.consensus.api.leases import LeaseHandlers
 from dwcp_runtime.consensus.api.request_context import ApiBackend, RequestContext, RequestRejectedError
 from dwcp_runtime.consensus.api.responses import json_response
-from dwcp_runtime.consensus.api.transactions import MAX_BODY_BYTES, MAX_VALUE_BYTES
+from dwcp_runtime.consensus.api.transactions import MAX_VALUE_BYTES
 from dwcp_runtime.consensus.api.watch import WatchHandler
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.status import health
 from dwcp_runtime.consensus_client.status import ClusterStatus, SnapshotStatus, as_json
+from dwcp_runtime.consensus_client.wire import MAX_BODY_BYTES
 from dwcp_runtime.process import logs, traced_requests
 from dwcp_runtime.process.http_error import HttpError, from_aiohttp
 from dwcp_runtime.process.http_port import MAX_UNAUTHENTICATED, HttpPort

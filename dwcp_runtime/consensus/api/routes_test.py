@@ -11,10 +11,14 @@ import pytest
 from charts_py.contract.processes import metrics as contract
 from dwcp_runtime.consensus.api.access_control import PUBLIC_PATHS, Caller
 from dwcp_runtime.consensus.api.key_encoding import MAX_KEY_BYTES
-from dwcp_runtime.consensus.api.request_context import RequestContext, RequestRejectedError
+from dwcp_runtime.consensus.api.request_context import (
+    MAX_IN_FLIGHT_BYTES,
+    RequestContext,
+    RequestRejectedError,
+)
 from dwcp_runtime.consensus.api.transactions import MAX_VALUE_BYTES
 from dwcp_runtime.consensus_client.status import read_status
-from dwcp_runtime.consensus_client.wire import REVISION_HEADER
+from dwcp_runtime.consensus_client.wire import MAX_BODY_BYTES, REVISION_HEADER
 from tests.fakes.consensus_agent import SNAPSHOT
 from tests.fakes.consensus_api import routes, serving
 from tests.fakes.consensus_statuses import HEALTHY, NO_QUORUM
@@ -335,3 +339,27 @@ async def test_client_disconnect_mid_body_is_not_logged_as_an_error(client, capl
     for _ in range(3):
         assert (await client.request("GET", "/livez"))[0] == 200
     assert caplog.records == []
+
+
+@pytest.mark.parametrize("is_chunked", [False, True])
+@pytest.mark.parametrize(
+    ("request_line", "limit"),
+    [
+        ("PUT /v1/keys/a", MAX_VALUE_BYTES),
+        ("POST /v1/transactions", MAX_BODY_BYTES),
+        ("POST /v1/leases", 1024),
+        ("POST /v1/members", 1024),
+    ],
+)
+async def test_oversized_body_gets_413_with_the_limit_of_its_route(client, request_line, limit, is_chunked):
+    size = MAX_BODY_BYTES + 1
+    framing = "Transfer-Encoding: chunked" if is_chunked else f"Content-Length: {MAX_IN_FLIGHT_BYTES + 1}"
+    reader, writer = await asyncio.open_connection("127.0.0.1", client.port)
+    writer.write(f"{request_line} HTTP/1.1\r\nHost: localhost\r\n{framing}\r\n\r\n".encode())
+    if is_chunked:
+        writer.write(b"%x\r\n%b\r\n0\r\n\r\n" % (size, bytes(size)))
+    async with asyncio.timeout(30):
+        response = await reader.readuntil(b"}")
+    writer.close()
+    assert response.startswith(b"HTTP/1.1 413 ")
+    assert f"at most {limit} bytes".encode() in response

@@ -33,9 +33,6 @@ MAX_TRANSACTION_BYTES: Final = MAX_ENTRY_BYTES
 MAX_DELETED_KEYS: Final = 20_000
 """The limit for one prefix deletion. Watchers receive all the deleted keys as one change."""
 
-MAX_BODY_BYTES: Final = 4 << 20
-"""Percent-encoding can triple the size of a key in the request."""
-
 OPERATION_OVERHEAD_BYTES: Final = 64
 """An upper bound for etcd's encoding of a condition or write, excluding its key and value."""
 
