@@ -180,7 +180,10 @@ def _reverts(plain: Fleet) -> dict[str, Procedure]:
     return {
         "canary": and_back(canary, monitored, shown(canary, "strategy: canary")),
         "single-sign-on": and_back(
-            sso, plain, shown(sso, "signOn:"), printed_waivers="access-control-weakened"
+            sso,
+            edited(plain, "version: 3.7.0"),
+            shown(sso, "signOn:"),
+            printed_waivers="access-control-weakened",
         ),
         "release": and_back(upgrade, edited(plain, f"version: {VERSION}"), "version: 9.0.0"),
         "etcd-members": and_back(

@@ -16,6 +16,7 @@ WIDER = "warning access-control-weakened"
 
 CERTIFICATES = "defaults: {security: {certificates: cert-manager, issuer: {name: ca}}}"
 SSO = "api: {signOn: {proxy: sso, readers: [staff], admins: [on-call]}}"
+OLD_API = "version: 3.7.0"
 RIGHTS = "consensus: {rights: [{name: shop, prefix: shop/, may: read}]}"
 MESH = "serviceMesh: {enabled: true}"
 MESH_RIGHTS = "consensus: {rightsInMesh: true, rights: [{name: web, namespace: shop, prefix: shop/}]}"
@@ -43,15 +44,20 @@ class Edit(NamedTuple):
 
 
 WEAKENING = {
-    "signOn removed": Edit(f"{OFF} NovaCronRegion", SSO),
-    "signOn for another token": Edit(f"{OFF} NovaCronRegion", SSO, SSO.replace("sso", "other")),
+    "signOn removed": Edit(f"{OFF} NovaCronRegion", SSO, unchanged=OLD_API),
+    "signOn for another token": Edit(f"{OFF} NovaCronRegion", SSO, SSO.replace("sso", "other"), OLD_API),
     "signOn removed with a new strategy": Edit(
-        f"{OFF} NovaCronRegion", SSO, "api: {strategy: blueGreen}", "monitoring: {prometheus: true}"
+        f"{OFF} NovaCronRegion",
+        SSO,
+        "api: {strategy: blueGreen}",
+        f"{{{OLD_API}, defaults: {{monitoring: {{prometheus: true}}}}}}",
     ),
     "signOn removed in a federation": Edit(
-        f"{OFF} NovaCronRegion", f"[{{name: eu-west-1, {SSO}}}]", unchanged=FEDERATION
+        f"{OFF} NovaCronRegion", f"[{{name: eu-west-1, {SSO}}}]", unchanged=f"{{{OLD_API}, {FEDERATION[1:]}"
     ),
-    "signOn patched away": Edit(f"{OFF} Deployment", new=SSO_PATCH, unchanged=SSO),
+    "signOn patched away": Edit(
+        f"{OFF} Deployment", new=SSO_PATCH, unchanged=f"{{{OLD_API}, defaults: {{{SSO}}}}}"
+    ),
     "more admins": Edit(f"{WIDER} NovaCronRegion", SSO, SSO.replace("on-call", "staff")),
     "more readers": Edit(f"{WIDER} NovaCronRegion", SSO, SSO.replace("staff", "guests")),
     "rights removed": Edit(f"{OFF} StatefulSet", RIGHTS),
@@ -98,6 +104,7 @@ WEAKENING = {
 }
 HARMLESS = {
     "controls added": Edit(new="\n".join([SSO, RIGHTS, KUBE_API])),
+    "signOn removed where the API refuses the proxy": Edit(old=SSO, unchanged="version: 4.0.0"),
     "admin becomes reader": Edit(old=SSO, new="api: {signOn: {proxy: sso, readers: [on-call]}}"),
     "narrower right": Edit(old=RIGHTS.replace("read", "write"), new=RIGHTS.replace("shop/", "shop/a")),
     "last right removed": Edit(old=RIGHTS, new="consensus: {rights: []}"),
@@ -145,8 +152,8 @@ def test_edit_that_keeps_the_access_controls_is_not_reported(edit, tmp_path):
 
 @pytest.mark.slow
 def test_renaming_a_region_does_not_hide_its_lost_controls(tmp_path):
-    renamed = {**fleet_with(), "regions": [{"name": "virginia", "cluster": "us-east-1"}]}
-    report = diff(tmp_path, fleet_with(SSO, KUBE_API), renamed)
+    renamed = {**fleet_with(OLD_API), "regions": [{"name": "virginia", "cluster": "us-east-1"}]}
+    report = diff(tmp_path, fleet_with(SSO, KUBE_API, OLD_API), renamed)
 
     dangers = [risk["consequence"].split()[0] for risk in all_risks(report) if risk["severity"] == "danger"]
     assert sorted(dangers) == ["api.signOn", "network.kubeApiCIDRs"]

@@ -10,11 +10,12 @@ import json
 from collections.abc import Iterator
 from typing import Any, Final, NamedTuple
 
-from charts_py.contract import names
+from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, mappings, string_set, text, value_at
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
 from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.version_order import is_older
 from charts_py.resources.mesh import client_identity
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.entry_points import added_ranges, covers_every_address
@@ -28,6 +29,8 @@ _NETWORK_LISTS: Final = {
     "kubeApiCIDRs": "egress on the Kubernetes API's ports to",
 }
 """What each list under `network` allows. `exposure.py` covers the lists of the DWCP gateway."""
+
+_REFUSES_UNLISTED_PROXIES_SINCE: Final = "4.0.0"
 
 
 def _turned_off(consequence: str, fix: str) -> Risk:
@@ -56,7 +59,7 @@ def region_access_weakened(review: ObjectReview, cluster: ClusterChange) -> Iter
         return
 
     old, new = mapping(previous, "spec"), mapping(review.new, "spec")
-    yield from _sign_on_risks(value_at(old, "api", "signOn"), value_at(new, "api", "signOn"))
+    yield from _sign_on_risks(value_at(old, "api", "signOn"), value_at(new, "api", "signOn"), review.new)
     yield from _network_risks(old.get("network"), new.get("network"))
 
 
@@ -67,20 +70,21 @@ def sign_on_patched(review: ObjectReview, cluster: ClusterChange) -> Iterator[Ri
         return
 
     old, new = (_parse_json(_variable(side, commands.SIGN_ON_VARIABLE)) for side in (review.old, review.new))
-    for risk in _sign_on_risks(old, new):
+    for risk in _sign_on_risks(old, new, review.new):
         if not any(risk in region_access_weakened(region, cluster) for region in cluster.changed(REGION)):
             yield risk
 
 
-def _sign_on_risks(old: Any, new: Any) -> Iterator[Risk]:
+def _sign_on_risks(old: Any, new: Any, manifest: Manifest | None) -> Iterator[Risk]:
     proxy = text(old, "proxy")
     if not proxy:
         return
 
-    if text(new, "proxy") != proxy:
+    version = text(manifest, "metadata", "labels", labels.VERSION)
+    if text(new, "proxy") != proxy and is_older(version, _REFUSES_UNLISTED_PROXIES_SINCE):
         yield _turned_off(
-            f"api.signOn no longer applies to the token {proxy}, so every user of the proxy gets that "
-            "token's role, unless the token was created with --proxy",
+            f"api.signOn no longer applies to the token {proxy}, so an API of version {version} can give "
+            "every user of the proxy that token's role",
             f"keep api.signOn, or revoke the token {proxy} first",
         )
 

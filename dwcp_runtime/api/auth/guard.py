@@ -4,8 +4,9 @@ The check runs before routing, so no route can be left unprotected. A path witho
 not served.
 
 Users can also come through a single sign-on (SSO) proxy, whose identity headers are mapped to a role. The
-proxy authenticates with its own token, and the same headers from any other client are ignored. For an example
-of such a proxy, see https://oauth2-proxy.github.io/oauth2-proxy/configuration/alpha-config.
+proxy authenticates with its own token. A request that identifies a user but carries any other token is
+refused, because it would otherwise give that token's role to every user of some proxy. For an example of such
+a proxy, see https://oauth2-proxy.github.io/oauth2-proxy/configuration/alpha-config.
 """
 
 from __future__ import annotations
@@ -50,6 +51,19 @@ is valid only as long as the request's token is.
 USER_HEADERS: Final = ("X-Forwarded-Email", "X-Forwarded-User")
 GROUPS_HEADER: Final = "X-Forwarded-Groups"
 """The headers in which the SSO proxy identifies a user."""
+
+_IDENTITY_HEADERS: Final = (
+    *USER_HEADERS,
+    GROUPS_HEADER,
+    "X-Forwarded-Preferred-Username",
+    *(f"X-Auth-Request-{claim}" for claim in ("User", "Email", "Groups", "Preferred-Username")),
+    "X-User",
+    "X-Email",
+)
+"""The headers that show that a request comes from a proxy's user. oauth2-proxy sends the `X-Forwarded-` ones
+as a reverse proxy. Ingress controllers copy the `X-Auth-Request-` ones from its response, and its example for
+nginx renames them to the last two.
+"""
 
 _permissions: Final = lru_cache(maxsize=64)(http_paths.required_roles)
 """Cached, because most requests go to a few paths."""
@@ -108,9 +122,8 @@ class Guard:
         try:
             authorization = request.headers.get("Authorization", "")
             token_caller = self._authenticate(authorization, request.method, request.path)
-            if token_caller.record.is_proxy:
-                # The caller of a scoped token has the user's name, but the token itself names the proxy.
-                self._require_sign_on(tokens.claimed_name(authorization))
+            # The caller of a scoped token has the user's name, but the token itself names the proxy.
+            self._refuse_unlisted_proxy(tokens.claimed_name(authorization), token_caller.record, request)
             caller = self._resolve_sso_user(token_caller, request)
             _check_role(
                 caller, request.method, admin_only=bool(permissions) and Role.READER not in permissions
@@ -160,14 +173,24 @@ class Guard:
             )
         return caller
 
-    def _require_sign_on(self, proxy: str) -> None:
-        """Raise AccessDeniedError unless the settings map the users of this proxy to roles."""
-        if self._sign_on is None or self._sign_on.proxy != proxy:
+    def _refuse_unlisted_proxy(self, name: str, record: TokenRecord, request: web.BaseRequest) -> None:
+        """Raise AccessDeniedError if the token `name` acts for a proxy that no setting names."""
+        if self._sign_on is not None and self._sign_on.proxy == name:
+            return
+        if record.is_proxy:
             raise AccessDeniedError(
                 RefusalReason.ROLE,
-                f"the token {proxy} belongs to a single sign-on proxy that this region does not use",
-                f"an ordinary API token, or this token after you set `api.signOn.proxy` to {proxy}",
+                f"the token {name} belongs to a single sign-on proxy that this region does not use",
+                f"an ordinary API token, or this token after you set `api.signOn.proxy` to {name}",
             )
+        for header in _IDENTITY_HEADERS:
+            if header in request.headers:
+                raise AccessDeniedError(
+                    RefusalReason.ROLE,
+                    f"the request identifies a proxy's user in {header}, but `api.signOn.proxy` does not "
+                    f"name its token, {name}",
+                    f"a request that bypasses the proxy, or `api.signOn.proxy: {name}` in the fleet file",
+                )
 
     def _resolve_sso_user(self, token_caller: Caller, request: web.BaseRequest) -> Caller:
         """Return the SSO user if the token is the proxy's, and otherwise `token_caller` itself.

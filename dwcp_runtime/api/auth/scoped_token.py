@@ -16,7 +16,7 @@ import json
 import re
 import secrets
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from http import HTTPStatus
 from pathlib import Path
@@ -118,7 +118,7 @@ def verify(
         raise TokenExpiredError
     return Caller(
         name=base64.urlsafe_b64decode(f"{user}==").decode() if user else name,
-        record=record,
+        record=replace(record, is_proxy=True) if user else record,
         point=point,
         issued=datetime.fromtimestamp(expires - LIFETIME_SECONDS, UTC),
     )

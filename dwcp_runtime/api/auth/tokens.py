@@ -1,9 +1,9 @@
 """Create, parse and verify API tokens. No I/O.
 
 A token has the form `novacron.NAME.SECRET`. The server stores only the line `ROLE sha256:DIGEST` under the
-token's name, followed by `until YYYY-MM-DD` if the token expires, and by `proxy` if it belongs to a single
-sign-on proxy. An older version that does not know a suffix rejects the whole line. The secret has 256 random
-bits and cannot be guessed, so a plain hash is sufficient.
+token's name, followed by `until YYYY-MM-DD` if the token expires. Version 3.7 also wrote the suffix `proxy`,
+which restricts a token to single sign-on. A version that does not know a suffix rejects the whole line. The
+secret has 256 random bits and cannot be guessed, so a plain hash is sufficient.
 """
 
 from __future__ import annotations
@@ -73,13 +73,11 @@ class IssuedToken:
     line: str
 
 
-def issue_token(name: str, role: Role, until: date | None = None, *, is_proxy: bool = False) -> IssuedToken:
+def issue_token(name: str, role: Role, until: date | None = None) -> IssuedToken:
     """Create a token, or raise UserError if `name` is not a valid token name."""
     check_name(name)
     token = f"{_PREFIX}.{name}.{secrets.token_urlsafe(_SECRET_BYTES)}"
     suffix = "" if until is None else f" until {until.isoformat()}"
-    if is_proxy:
-        suffix += " proxy"
     return IssuedToken(token=token, line=f"{role.value} sha256:{_digest(token).hex()}{suffix}")
 
 
@@ -106,7 +104,7 @@ def parse_record(line: str) -> TokenRecord:
     match = _LINE.fullmatch(line.strip())
     if match is None:
         raise UserError(
-            "invalid token entry; allowed: ROLE sha256:DIGEST [until YYYY-MM-DD] [proxy], as "
+            "invalid token entry; allowed: ROLE sha256:DIGEST [until YYYY-MM-DD], as "
             "printed by `dwcp-runtime api token`"
         )
     role, digest, until, proxy = match.groups()

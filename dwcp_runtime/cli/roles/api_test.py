@@ -16,7 +16,7 @@ from unittest.mock import Mock
 import pytest
 
 from charts_py.contract.processes.commands import CORES_VARIABLE, SIGN_ON_VARIABLE, role_arguments
-from dwcp_runtime.api.auth.tokens import Role, issue_token, parse_record
+from dwcp_runtime.api.auth.tokens import Role, issue_token
 from dwcp_runtime.api.serving.processes import ExitReason
 from dwcp_runtime.cli import runtime
 from dwcp_runtime.cli.roles import api, runtime_exit_codes
@@ -238,12 +238,6 @@ def test_invalid_sign_on_setting_is_rejected_with_an_example(text, monkeypatch, 
     free_ports = ["--listen", "127.0.0.1:0", "--metrics", "127.0.0.1:0"]
     assert runtime.run(["api", *free_ports]) == runtime_exit_codes.BAD_INPUT
     assert "for example {" in capsys.readouterr().err
-
-
-@pytest.mark.parametrize("options", [[], ["--proxy"], ["--proxy", "--days", "1"]])
-def test_only_the_proxy_option_creates_a_proxy_token(options, tmp_path):
-    assert runtime.run(["api", "token", "sso", "--into", str(tmp_path), *options]) == runtime_exit_codes.OK
-    assert parse_record((tmp_path / "sso").read_text()).is_proxy is bool(options)
 
 
 def test_existing_token_file_is_not_overwritten(tmp_path, capsys):

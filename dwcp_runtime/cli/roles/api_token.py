@@ -40,12 +40,6 @@ def add(subcommands: argparse._SubParsersAction[CommandParser]) -> None:
         "(default: reader)",
     )
     parser.add_argument(
-        "--proxy",
-        action="store_true",
-        help="create the token of a single sign-on proxy, which grants access only while api.signOn.proxy "
-        "names it",
-    )
-    parser.add_argument(
         "--days",
         metavar="N",
         type=_parse_days,
@@ -78,7 +72,7 @@ def _run(arguments: argparse.Namespace) -> int:
     until = None
     if arguments.days is not None:
         until = datetime.now(UTC).date() + timedelta(days=arguments.days)
-    issued = issue_token(arguments.name, Role(arguments.role), until, is_proxy=arguments.proxy)
+    issued = issue_token(arguments.name, Role(arguments.role), until)
     if arguments.header_file is not None:
         _write_header(arguments.header_file, issued.token)
     if arguments.into is not None:
