@@ -30,7 +30,7 @@ def test_vm_list_shows_the_most_urgent_first_and_can_be_filtered_and_sorted(site
     site.add_recovery_point("w-old", minutes=600, frozen=False, not_frozen_why="no guest agent answers")
     site.points.stage(vm="w-new")
     sign_in(tab, site.url, site.token())
-    expect_health(tab, "is (un)?healthy")
+    expect_health(tab, "is (un)?healthy.*")
     tab.get_by_label("Search").fill("w-")
     expect(tab.locator("#list tr")).to_have_count(3)
     assert tab.locator("#list a[href^='#vm']").all_inner_texts() == ["w-new", "w-old", "w-fresh"]
@@ -43,6 +43,18 @@ def test_vm_list_shows_the_most_urgent_first_and_can_be_filtered_and_sorted(site
     tab.get_by_label("Show").select_option("All VMs")
     tab.get_by_label("Sort").select_option("By name")
     expect(tab.locator("#list a[href^='#vm']")).to_have_text(["w-fresh", "w-new", "w-old"])
+
+
+def test_heading_counts_the_vms_with_problems(site, tab):
+    site.add_recovery_point("far-behind", minutes=300)
+    sign_in(tab, site.url, site.token())
+    expect_health(tab, r"is unhealthy: \d+ VMs? with problems")
+    expect(tab.locator("#health")).to_have_class("bad")
+
+
+def test_whole_authorization_header_can_be_pasted(site, tab):
+    sign_in(tab, site.url, f"Authorization: Bearer {site.token()}")
+    expect(tab.locator("#who")).to_have_text("ann, admin")
 
 
 def test_age_counts_up_and_a_new_recovery_point_appears_without_a_reload(site, tab):
@@ -61,7 +73,7 @@ def test_age_counts_up_and_a_new_recovery_point_appears_without_a_reload(site, t
 def test_region_problem_is_shown_with_its_runbook_until_it_is_resolved(site, tab):
     sign_in(tab, site.url, site.token())
     problem = tab.locator("#problems li").filter(has_text="Consensus status is unavailable")
-    expect_health(tab, "is (un)?healthy")
+    expect_health(tab, "is (un)?healthy.*")
     expect(problem).to_have_count(0)
     site.lab.kill(0)
     try:
@@ -136,6 +148,7 @@ def test_reader_is_not_offered_failover(site, tab):
     sign_in(tab, f"{site.url}#vm=readable", site.token("bob", Role.READER))
     expect(tab.locator("#copies tr")).to_have_count(1)
     expect(tab.locator("#who")).to_have_text("bob, reader")
+    expect(tab.get_by_text("To fail over this VM, sign in with the admin role.")).to_be_visible()
     expect(tab.get_by_role("heading", name="Fail over")).to_be_hidden()
 
 
@@ -181,11 +194,11 @@ def test_data_is_marked_as_stale_while_the_api_is_unreachable(site, tab):
     expect(tab.locator("#vms .note").first).to_have_text(
         re.compile(r"The API is unreachable\. This data is \d+ s old\.")
     )
-    expect_health(tab, "was (un)?healthy")
+    expect_health(tab, "was (un)?healthy.*")
     expect(tab).to_have_title(re.compile(r"^\(\?\)"))
     tab.context.set_offline(False)
     expect(tab.locator("#vms .note").first).to_have_text("")
-    expect_health(tab, "is (un)?healthy")
+    expect_health(tab, "is (un)?healthy.*")
 
 
 def test_list_shows_capacity_and_the_target_rpo_next_to_the_actual_one(site, tab):
@@ -220,7 +233,7 @@ def test_region_is_not_called_healthy_while_the_vm_list_fails(site, tab, respons
     sign_in(tab, site.url, site.token())
     expect_health(tab, "is unable to list its VMs")
     tab.unroute("**/v1/vms")
-    expect_health(tab, "is healthy")
+    expect_health(tab, "is (healthy|unhealthy: .+ with problems)")
     tab.route("**/v1/vms", lambda route: route.fulfill(**response))
     expect_health(tab, "is unable to list its VMs")
     tab.unroute_all(behavior="ignoreErrors")
@@ -238,17 +251,18 @@ def test_html_in_names_is_shown_as_text(site, tab):
     assert tab.locator("img, b, main script").count() == 0
 
 
-def test_phone_layout_needs_no_horizontal_scrolling(site, tab):
+@pytest.mark.parametrize("width", [360, 768])
+def test_phone_layout_needs_no_horizontal_scrolling(site, tab, width):
     site.add_recovery_point(
         "on-a-telephone" * 4, minutes=900, host="a-host-with-a-long-name.in-a-long-domain.example"
     )
-    tab.set_viewport_size({"width": 360, "height": 740})
+    tab.set_viewport_size({"width": width, "height": 740})
     sign_in(tab, site.url, site.token())
     expect(row(tab, "on-a-telephone" * 4)).to_be_visible()
     for fragment in ("#", "#way", f"#vm={'on-a-telephone' * 4}"):
         tab.goto(f"{site.url}{fragment}")
         expect(tab.locator("main:visible .loaded").first).to_be_visible()
-        assert tab.evaluate("document.documentElement.scrollWidth") <= 360, fragment
+        assert tab.evaluate("document.documentElement.scrollWidth") <= width, fragment
         assert tab.locator("header").bounding_box()["height"] < 110, "the header has more than two rows"
         lines = "spans => Math.max(...spans.map(span => span.getClientRects().length))"
         assert tab.locator(".timestamp").evaluate_all(lines) == 1, fragment

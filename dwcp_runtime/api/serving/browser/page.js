@@ -113,6 +113,8 @@ function size(bytes) {
 
 const sentence = (text) => text[0].toUpperCase() + text.slice(1) + (/[.!?]$/.test(text) ? "" : ".");
 const formatTime = (instant) => `${new Date(instant).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+/** Format the time in the name of a recovery point, such as `20261222T062537.123Z`. */
+const pointTime = (name) => name.replace(/^(....)(..)(..)T(..)(..)(..).*/, "$1-$2-$3 $4:$5:$6 UTC");
 const secondsSince = (instant) => (Date.now() + clockOffsetMs - Date.parse(instant)) / 1000;
 
 /* DOM helpers */
@@ -231,15 +233,16 @@ function tick() {
   }
 }
 
-/** The state for the heading; empty while it is loading. A region is healthy only if it can list its VMs. */
+/** The state for the heading; empty while it is loading. A healthy region lists its VMs without problems. */
 function health({ region, vms }) {
   if (!region?.data) return "";
   if (region.data.problems.length) return "unhealthy";
   // If both requests have failed since the same poll, the heading describes that poll in the past tense.
   const listIsCurrent =
     vms?.data && region.requestedAt - vms.requestedAt < (vms.error ? POLL_INTERVAL_MS / 2 : STALE_AFTER_MS);
-  if (listIsCurrent) return "healthy";
-  return vms?.error ? "unable to list its VMs" : "";
+  if (!listIsCurrent) return vms?.error ? "unable to list its VMs" : "";
+  const count = vms.data.vms.filter(hasProblem).length;
+  return count ? `unhealthy: ${count} ${count === 1 ? "VM" : "VMs"} with problems` : "healthy";
 }
 
 function showRegion({ region, environment, seen_at, problems, runbooks, links, consensus }) {
@@ -323,7 +326,7 @@ function showVmList({ vms, capacity, drill }) {
   showDrill(drill);
 }
 
-/** `capacity` is null if the replica store is of an older version. */
+/** `capacity` is null if it is unknown. */
 function showCapacity(main, capacity) {
   const line = main.querySelector(".capacity");
   line.hidden = !capacity;
@@ -336,22 +339,28 @@ function showCapacity(main, capacity) {
 function showDrill(last) {
   const summary = last
     ? `${last.answered} of ${last.machines} VMs booted, ${formatTime(last.at)}`
-    : "none yet";
-  for (const each of all(".drill")) setTextUnbroken(each, `Last test failover: ${summary}.`);
+    : "none yet. Run one with `dwcp failover --drill`";
+  for (const each of all(".drill")) {
+    reconcile(each, [["drill", element("span", {}, ...prose(`last test failover: ${summary}`))]]);
+  }
 }
 
 /* VM details and failover */
 
 let openVm;
+/** The `point` of the failover script that is shown, and the time at which the script was `receivedAt`. */
+let script = null;
 
 /** Clear the details view when a different VM is opened. */
 function resetVmView(name) {
   if (openVm === name) return;
   openVm = name;
   setText($("name"), name);
-  for (const id of ["rpo", "remarks", "retention", "copies", "damaged"]) $(id).replaceChildren();
+  for (const id of ["rpo", "remarks", "retention", "copies", "damaged", "points", "point-lost"]) {
+    $(id).replaceChildren();
+  }
   $("start").reset();
-  $("start").hidden = true;
+  $("start").hidden = $("needs-admin").hidden = true;
   clearScript();
 }
 
@@ -389,20 +398,50 @@ function showVm(vm) {
   );
   // Offer a failover only to admins.
   const startable = role === "admin" && vm.newest;
-  if (startable && $("start").hidden) $("start").elements.for.value = vm.newest.hypervisor;
+  $("needs-admin").hidden = role === "admin" || !vm.newest;
+  if (startable && !$("points").length) $("start").elements.for.value = vm.newest.hypervisor;
   $("start").hidden = !startable;
-  if (!startable) return;
-  const others = points.filter((each) => each.point !== vm.newest.point);
+  if (startable) showFailoverForm(vm, points);
+}
+
+function showFailoverForm(vm, points) {
+  for (const field of all("#start [data-for]")) {
+    const applies = field.dataset.for.split(" ").includes($("start").elements.for.value);
+    field.disabled = field.parentElement.hidden = !applies;
+  }
+  const confirmation = `I confirm that ${vm.name} is off on its source host, ${vm.newest.host}.`;
+  // A confirmation for one host says nothing about another.
+  if ($("old-place").textContent !== confirmation) {
+    $("off").checked = false;
+    clearScript();
+  }
+  setText($("old-place"), confirmation);
+
+  const isLost = (point) => point && !points.some((each) => each.point === point);
+  const fate = (point) => (point in vm.damaged ? "is damaged" : "was deleted");
   const option = (value, text) => [value, element("option", { value }, text)];
+  const chosen = $("points").value;
+  // Only the user changes the choice, so a lost recovery point stays in the list until then.
   reconcile($("points"), [
     option("", "Latest"),
-    ...others.map((each) => option(each.point, formatTime(each.instant))),
+    ...points.map((each) => option(each.point, formatTime(each.instant))),
+    ...(isLost(chosen) ? [option(chosen, `${pointTime(chosen)} (${fate(chosen)})`)] : []),
   ]);
-  setText($("old-place"), `I confirm that ${vm.name} is off on its source host, ${vm.newest.host}.`);
+  if ($("points").value !== chosen) $("points").value = chosen;
+  const refusal = isLost(chosen) ? `The recovery point of ${pointTime(chosen)} ${fate(chosen)}. Choose another.` : "";
+  setText($("point-lost"), refusal);
+  $("points").setCustomValidity(refusal);
+  // A list that was requested before the script may not have its recovery point yet.
+  if (script && isLost(script.point) && resources.vm.requestedAt > script.receivedAt) {
+    const { point } = script;
+    clearScript();
+    if (!chosen) setText($("start-refused"), `The script’s recovery point ${fate(point)}. Generate a new script.`);
+  }
 }
 
 /** Remove the failover script. It is valid only for the VM and the options that it was generated for. */
 function clearScript() {
+  script = null;
   $("recipe").hidden = true;
   for (const id of ["commands", "copied", "start-refused"]) setText($(id), "");
 }
@@ -412,16 +451,31 @@ function scriptPath() {
   return `${vmPath(openVm)}/start?${new URLSearchParams(options)}`;
 }
 
+/** Replace the query parameters in a hint of the API, such as `&cpu=MODEL`, with the fields of the form. */
+function inFormTerms(hint) {
+  return hint.replace(/&(\w+)=(\w+)/g, (parameter, name, value) => {
+    const field = $("start").elements[name];
+    if (!field) return parameter;
+    const label = `“${field.parentElement.textContent.trim()}”`;
+    return field.type === "checkbox" ? label : `${value} in ${label}`;
+  });
+}
+
 async function showScript(event) {
   event.preventDefault();
   clearScript();
   const path = scriptPath();
-  const data = await fetchJson(path).catch((error) => setText($("start-refused"), error.message));
-  if (!data || !openVm || path !== scriptPath()) return;
+  const data = await fetchJson(path).catch((error) => error);
+  // The user may have opened another VM or changed an option in the meantime.
+  if (!openVm || path !== scriptPath()) return;
+  if (data instanceof Error) return setText($("start-refused"), data.message);
+  script = { point: data.point, receivedAt: Date.now() };
   setText($("first"), data.first);
+  setText($("restores"), data.restores);
   renderList("look-at", [
     ...data.differences.map(
-      (each) => `${each.what}: ${each.was} on the source, ${each.now} on the target (change: ${each.change})`,
+      ({ what, was, now, change }) =>
+        `${what}: ${was} on the source, ${now} on the target. To change it, use ${inFormTerms(change)}`,
     ),
     ...data.needs.map((each) => `required on the target: ${each}`),
     ...data.lost.map((each) => `not restored: ${each}`),
@@ -493,13 +547,16 @@ function on(id, event, handler) {
 
 on("sign-in", "submit", (event) => {
   event.preventDefault();
-  sessionStorage.setItem("token", $("token").value.trim());
+  sessionStorage.setItem("token", $("token").value.trim().split(/\s+/).at(-1));
   location.reload();
 });
 on("leave", "click", () => signOut(""));
 on("choice", "input", () => resources.vms?.data && showVmList(resources.vms.data));
 on("choice", "submit", (event) => event.preventDefault());
-on("start", "input", clearScript);
+on("start", "input", () => {
+  clearScript();
+  showVm(resources.vm.data);
+});
 on("start", "submit", showScript);
 on("copy", "click", copyScript);
 addEventListener("hashchange", () => {
