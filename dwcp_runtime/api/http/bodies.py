@@ -6,7 +6,7 @@ import asyncio
 import re
 from collections.abc import AsyncIterator, Mapping
 from contextlib import suppress
-from datetime import UTC, datetime
+from datetime import datetime
 from http import HTTPStatus
 from typing import Any, Final, TypeVar
 
@@ -30,9 +30,6 @@ CHUNK_TIMEOUT_SECONDS: Final = 2.0 * http_paths.STALL_SECONDS - 10
 
 IS_UPLOAD: Final = web.RequestKey("is_upload", bool)
 """Set on a request whose body was streamed."""
-
-_MAX_EPOCH_SECONDS: Final = 2e10
-"""A larger timestamp (after the year 2603) is taken to be in milliseconds, as browsers send them."""
 
 _FIELD_ERROR: Final = re.compile(r"Object (missing required|contains unknown) field `(.*?)`")
 _READ_ERRORS: Final = (TimeoutError, ConnectionError, web.RequestPayloadError)
@@ -154,12 +151,9 @@ def _too_large() -> HttpError:
 
 
 def _normalize_time(value: Any) -> Any:
-    """Convert the times that msgspec cannot read: strings without seconds, and timestamps in milliseconds."""
-    with suppress(ValueError, OverflowError):
-        if isinstance(value, str):
-            return datetime.fromisoformat(value)
-        if isinstance(value, int | float) and value > _MAX_EPOCH_SECONDS:
-            return datetime.fromtimestamp(value / 1000, UTC)
+    """Convert a time without seconds, which msgspec cannot read."""
+    with suppress(ValueError, TypeError):
+        return datetime.fromisoformat(value)
     return value
 
 

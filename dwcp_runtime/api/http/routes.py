@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cache, cached_property
 from http import HTTPStatus
 from typing import Any, Final, TypeVar
 
@@ -24,14 +24,11 @@ from dwcp_runtime.process.http_error import HttpError, bad_request, not_found
 Handler = Callable[..., Awaitable[web.StreamResponse]]
 _Handler = TypeVar("_Handler", bound=Handler)
 BINARY: Final = "application/octet-stream"
-_BOOLEAN_ALIASES: Final = dict.fromkeys(("yes", "y", "on", "t"), "true") | dict.fromkeys(
-    ("no", "n", "off", "f"), "false"
-)
-"""Other spellings of true and false that clients use."""
 
 MAX_ID_BYTES: Final = 256
 """An ID in a path becomes part of an etcd key, whose length is limited."""
 
+_PRECONDITIONS: Final = ("If-Match", "If-None-Match", "If-Unmodified-Since")
 _PATH_PARAMETER: Final = re.compile(r"\\{(\w+)(:any)?\\}")
 
 
@@ -82,6 +79,9 @@ class Route:
         """
         if len(path_parameters.get("id", "").encode(errors="replace")) > MAX_ID_BYTES:
             raise not_found("this ID is too long to exist", "an ID that this API returned")
+        # A browser may add anything to the URL of the web UI.
+        if self.path.startswith("/v1/"):
+            self._refuse_ignored_input(request)
         arguments: dict[str, Any] = {}
         if self.query is not None:
             arguments["query"] = _parse_fields(dict(request.query.items()), self.query)
@@ -93,15 +93,33 @@ class Route:
             arguments["body"] = await bodies.read_json(request, self.body)
         return await self.handler(request, **path_parameters, **arguments)
 
+    def _refuse_ignored_input(self, request: web.BaseRequest) -> None:
+        """Raise HttpError for a query parameter or a precondition that would have no effect.
+
+        A misspelled `point` would otherwise select the latest recovery point.
+        """
+        supported = _field_names(self.query)
+        for name in request.query:
+            if name not in supported or len(request.query.getall(name)) > 1:
+                problem = "given twice" if name in supported else "not supported"
+                message = f"query parameter {name[:40]!r} is {problem}"
+                raise bad_request(message, ", ".join(supported) or "no query parameters")
+        if self.method in ("GET", "HEAD"):
+            return
+        for header in _PRECONDITIONS:
+            if header in request.headers and header.lower() not in _field_names(self.headers):
+                message = f"this request cannot be made conditional with {header}, so nothing was changed"
+                raise bad_request(message, f"a request without {header}")
+
+
+@cache
+def _field_names(model: type[Struct] | None) -> tuple[str, ...]:
+    return () if model is None else tuple(each.encode_name for each in msgspec.structs.fields(model))
+
 
 def _parse_fields(values: Mapping[str, str], model: type[Struct]) -> Struct:
-    flags = {each.encode_name for each in msgspec.structs.fields(model) if each.type is bool}
-    normalized = {
-        key: _BOOLEAN_ALIASES.get(value.lower(), value) if key in flags else value
-        for key, value in values.items()
-    }
     try:
-        return msgspec.convert(normalized, model, strict=False)
+        return msgspec.convert(values, model, strict=False)
     except msgspec.ValidationError as error:
         raise bad_request(
             bodies.format_decode_error(error), f"the values described in {http_paths.API_SCHEMA}"

@@ -7,7 +7,7 @@ from types import NoneType
 from typing import Annotated, Final
 
 from aiohttp import web
-from msgspec import Meta, Struct
+from msgspec import Meta, Struct, to_builtins
 
 from charts_py.contract.access import http_paths
 from dwcp_runtime.api.auth.guard import CALLER
@@ -27,11 +27,8 @@ MAX_PAGE_SIZE: Final = 500
 
 _IMAGE_PATH: Final = http_paths.API_IMAGES + "/{name:any}"
 _CONTENT_PATH: Final = _IMAGE_PATH + "/content"
-_UPLOAD_HEADERS: Final = (
-    *("Content-Length", "Content-Range", "Content-Digest"),
-    *("Repr-Digest", "If-Match", "If-None-Match"),
-)
-"""The headers of an upload that are forwarded to the replica store."""
+_UPLOAD_HEADERS: Final = ("Content-Length", "Content-Range", "Content-Digest", "Repr-Digest")
+"""The headers that describe an upload, which are forwarded to the replica store."""
 
 _CONTENT_RESPONSE: Final = ResponseSpec(
     media_types=(BINARY,),
@@ -50,6 +47,13 @@ class ImageListQuery(Struct, frozen=True, kw_only=True):
     after: str = ""
     prefix: str = ""
     limit: Annotated[int, Meta(ge=1, le=MAX_PAGE_SIZE)] = MAX_PAGE_SIZE
+
+
+class Preconditions(Struct, frozen=True, kw_only=True, rename="kebab", omit_defaults=True):
+    """The headers of an upload that protect an existing image."""
+
+    if_match: str | None = None
+    if_none_match: str | None = None
 
 
 def add_routes(routes: Routes, store: ReplicaStoreClient) -> None:
@@ -85,14 +89,15 @@ def add_routes(routes: Routes, store: ReplicaStoreClient) -> None:
             raise HttpError(HTTPStatus.FORBIDDEN, message, f"a token with the {Role.ADMIN} role")
         return await store.download(request, f"{_store_path(name)}?content")
 
-    @routes.add("PUT", _CONTENT_PATH, _UPLOAD_RESPONSES, body=BINARY)
-    async def put_image(request: web.BaseRequest, name: str) -> web.Response:
+    @routes.add("PUT", _CONTENT_PATH, _UPLOAD_RESPONSES, headers=Preconditions, body=BINARY)
+    async def put_image(request: web.BaseRequest, name: str, headers: Preconditions) -> web.Response:
         """Upload a disk image.
 
         `Repr-Digest` verifies the upload. `If-None-Match: *` and `If-Match` protect an existing image from
         being overwritten.
         """
         forwarded = {key: request.headers[key] for key in _UPLOAD_HEADERS if key in request.headers}
+        forwarded |= to_builtins(headers)
         status, store_headers = await store.upload(_store_path(name), forwarded, bodies.read_chunks(request))
         logs.event(_log, "image-stored", name=name, by=request[CALLER].name)
         return web.Response(

@@ -138,12 +138,7 @@ INVALID_REQUESTS: list[tuple[Any, int, str, str]] = [
         "until: this time is in the past",
         "a time in the future",
     ),
-    (
-        {**JOB_REQUEST, "until": 1_577_836_800_000},
-        400,
-        "until: this time is in the past",
-        "a time in the future",
-    ),
+    ({**JOB_REQUEST, "until": 4_102_444_800_000}, 400, "until: Timestamp is out of range", "a JSON object"),
     ({**JOB_REQUEST, "until": "2020-01-01"}, 400, "until: ", "a JSON object with image"),
     ({**JOB_REQUEST, "base": "x"}, 400, "base: ", "a JSON object with image, region, name (optional)"),
     ([], 400, "", "a JSON object with image, region"),

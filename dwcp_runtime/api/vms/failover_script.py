@@ -14,16 +14,24 @@ from dwcp_runtime.api.auth.guard import ISSUE_SCOPED_TOKEN
 from dwcp_runtime.api.auth.scoped_token import RecoveryPointToken
 from dwcp_runtime.api.http.bodies import Representations
 from dwcp_runtime.api.models.text_format import format_duration
+from dwcp_runtime.api.models.vms import Vm
 from dwcp_runtime.process.http_error import bad_request, conflict
 from dwcp_runtime.process.json_time import Time
 from dwcp_runtime.vms.hardware import DefinitionError, Difference, StartOverrides
 from dwcp_runtime.vms.recovery_points import record
-from dwcp_runtime.vms.recovery_points.record import RecordError
+from dwcp_runtime.vms.recovery_points.record import Record, RecordError
 from dwcp_runtime.vms.recovery_points.vm_config import append_new_failover_id
 from dwcp_runtime.vms.start.start_script import RemotePoint
 from dwcp_runtime.vms.start.targets import Hypervisor, generate_start_script
 
 TARGETS: Final = tuple(Hypervisor)
+
+_SUPPORTING_TARGETS: Final = {
+    "storage": (Hypervisor.KUBEVIRT, Hypervisor.PROXMOX),
+    "folder": (Hypervisor.LIBVIRT, Hypervisor.QEMU, Hypervisor.PROXMOX),
+    "atOnce": (Hypervisor.LIBVIRT,),
+}
+"""The query parameters that only some targets can apply."""
 
 _OVERRIDE_PATTERN: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._/@-]{0,99}")
 _HOST_PATTERN: Final = re.compile(r"[A-Za-z0-9._-]+(:\d+)?|\[[0-9a-fA-F:]+\](:\d+)?")
@@ -47,6 +55,8 @@ class Start(Struct, frozen=True, kw_only=True):
     age: float
     first: str
     """The condition that you must ensure before you run the script."""
+    restores: str
+    """The time to which the script restores the VM, and the data that is lost."""
     differences: tuple[Difference, ...]
     """The settings that differ on the target, and how to change them."""
     needs: tuple[str, ...]
@@ -54,7 +64,8 @@ class Start(Struct, frozen=True, kw_only=True):
     lost: tuple[str, ...]
     """The settings and devices of the source VM that are not restored."""
     commands: str
-    """The shell script. Keep it private, because it contains a token for this recovery point."""
+    """The shell script, which starts with these notes as comments. Keep it private, because it contains a
+    token for this recovery point."""
     until: Time
     """When the token in the script expires."""
     start: str
@@ -101,14 +112,21 @@ class StartQuery(
     def target(self, hypervisor: str) -> Hypervisor:
         """Return the target hypervisor, which defaults to the source's.
 
-        Raise HttpError if it is unsupported.
+        Raise HttpError if it is unsupported, or cannot apply one of the parameters.
         """
         try:
-            return Hypervisor(self.wanted or hypervisor)
+            target = Hypervisor(self.wanted or hypervisor)
         except ValueError:
             raise bad_request(
                 f"for: {self.wanted[:80]!r} is not a supported target", ", ".join(TARGETS)
             ) from None
+        for key, value in (("storage", self.storage), ("folder", self.folder), ("atOnce", self.at_once)):
+            if value and target not in _SUPPORTING_TARGETS[key]:
+                targets = ", ".join(f"for={each}" for each in _SUPPORTING_TARGETS[key])
+                raise bad_request(
+                    f"{key} is not supported for {target}", f"{targets}, or a request without {key}"
+                )
+        return target
 
 
 def external_url(request: web.BaseRequest) -> str:
@@ -120,7 +138,7 @@ def external_url(request: web.BaseRequest) -> str:
 
 
 def script_response(
-    request: web.BaseRequest, name: str, point: StoredPoint, query: StartQuery
+    request: web.BaseRequest, name: str, vm: Vm, point: StoredPoint, query: StartQuery
 ) -> web.Response:
     """Return the failover script as JSON or plain text. `name` is the VM's name in API paths.
 
@@ -128,17 +146,16 @@ def script_response(
         HttpError: The query is invalid, or the recovery point is damaged or cannot be converted.
     """
     scoped = request[ISSUE_SCOPED_TOKEN](name, point.point)
-    response = Representations(*_build_script(name, point, query, external_url(request), scoped)).negotiate(
-        request
-    )
+    start = _build_script(name, vm, point, query, external_url(request), scoped)
+    response = Representations(start, start.commands).negotiate(request)
     response.headers["Cache-Control"] = "no-store"
     return response
 
 
 def _build_script(
-    name: str, point: StoredPoint, query: StartQuery, url: str, scoped: RecoveryPointToken
-) -> tuple[Start, str]:
-    """Return the JSON model and the commented shell script, or raise HttpError."""
+    name: str, vm: Vm, point: StoredPoint, query: StartQuery, url: str, scoped: RecoveryPointToken
+) -> Start:
+    """Return the script with its notes, or raise HttpError."""
     try:
         point_record = record.read(json.dumps(point.record).encode())
         if point.damage:
@@ -158,33 +175,48 @@ def _build_script(
             failover_ids=append_new_failover_id(point.starts),
             stays_off=point_record.stopped and not boots,
         )
-        if query.at_once and target is not Hypervisor.LIBVIRT:
-            message = f"atOnce: instant recovery is not supported for {target}"
-            raise bad_request(message, "for=libvirt, or a request without atOnce")
         script = generate_start_script(target, source, query.overrides())
     except (RecordError, DefinitionError) as error:
         raise conflict(str(error), "a manual failover: download the disks and create a VM for them") from None
-    vm, host = escape_line(point_record.vm), escape_line(point_record.host)
-    state = "shut off" if point_record.stopped else "running"
-    precondition = (
-        f"{vm} must be off on its source host, {host}, where it was {state} {format_duration(point.age)} "
-        "ago. Two running instances use the same network addresses, and neither sees the other's writes. "
-        f"If you cannot reach {host}, disconnect it from power or from the network."
-    )
     if source.stays_off:
         script.add_difference(
             "power state", source="shut off", target="defined but not started", hint="&bootStopped=1"
         )
-    response_body = Start(
+    precondition, restores = _precondition(vm, point_record, point.age), _describe_data_loss(vm, point_record)
+    return Start(
         point=point_record.point_name,
         age=point.age,
         first=precondition,
+        restores=restores,
         differences=tuple(script.differences),
         needs=tuple(script.prerequisites),
         lost=tuple(script.lost),
-        commands="\n".join(script.commands) + "\n",
+        commands=script.render(f"{precondition} {restores}"),
         until=scoped.until,
         start=source.failover_ids[-1],
         stays_off=source.stays_off,
     )
-    return response_body, script.render(precondition)
+
+
+def _precondition(vm: Vm, chosen: Record, chosen_age: float) -> str:
+    """Warn of a split brain. The latest recovery point shows where and when the VM was last seen."""
+    latest, age = (chosen, chosen_age) if vm.newest is None else (vm.newest, vm.newest.age)
+    host, state = escape_line(latest.host), "shut off" if latest.stopped else "running"
+    return (
+        f"{escape_line(chosen.vm)} must be off on its source host, {host}, where it was {state} "
+        f"{format_duration(age)} ago. Two running instances use the same network addresses, and neither sees "
+        f"the other's writes. If you cannot reach {host}, disconnect it from power or from the network."
+    )
+
+
+def _describe_data_loss(vm: Vm, chosen: Record) -> str:
+    text = (
+        f"The script restores the VM as of {chosen.instant:%Y-%m-%d %H:%M:%S} UTC, without any later changes."
+    )
+    if vm.newest is not None and vm.newest.instant > chosen.instant:
+        newer_by = format_duration((vm.newest.instant - chosen.instant).total_seconds())
+        text += f" The latest recovery point is {newer_by} newer."
+    if vm.why:
+        # For example, a newer recovery point is damaged, or a second instance is running.
+        text += f" Replication has a problem: {escape_line(vm.why)}."
+    return text

@@ -52,7 +52,7 @@ async def test_failover_script_handles_any_vm_name_and_never_exposes_its_token(
     tmp_path, host, api, store, target, start_command, vm
 ):
     store.seal(vm=vm, definition=json.dumps(QEMU), disks={"vda": b"data"})
-    directory_query = "" if target == "qemu" else f"&folder={tmp_path}/disks"
+    directory_query = "" if target in ("qemu", "kubevirt") else f"&folder={tmp_path}/disks"
     script = await fetch_script(api, vm, f"for={target}{directory_query}")
     code, stderr = await host.run(script)
     assert code == 0, stderr

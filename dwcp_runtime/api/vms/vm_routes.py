@@ -197,9 +197,9 @@ def _add_failover_script_route(routes: Routes, store: ReplicaStoreClient) -> Non
         are downloaded (instant recovery).
         """
         query.overrides()
+        _, stored_vm = await store.request("GET", _store_path(name), Vm, query={"points": "false"})
         point = query.point
         if point is None:
-            _, stored_vm = await store.request("GET", _store_path(name), Vm, query={"points": "false"})
             if stored_vm.newest is None:
                 message = f"{name!r} has no recovery point to fail over to: {stored_vm.why}"
                 raise conflict(message, "another region that has a recovery point")
@@ -208,7 +208,7 @@ def _add_failover_script_route(routes: Routes, store: ReplicaStoreClient) -> Non
                 raise conflict(message, f"the VM {stored_vm.superseded_by!r}, or a recovery point in `point`")
             point = stored_vm.newest.point
         _, stored_point = await store.request("GET", child_path(_store_path(name), point), StoredPoint)
-        return failover_script.script_response(request, name, stored_point, query)
+        return failover_script.script_response(request, name, stored_vm, stored_point, query)
 
 
 def _add_bad_ranges_route(routes: Routes, store: ReplicaStoreClient) -> None:

@@ -358,15 +358,16 @@ async def test_start_route_returns_json_and_explains_invalid_requests(tmp_path, 
     store.seal(definition=json.dumps([*QEMU, "-kernel", "/boot/linux"]), disks={"vda": b"x"})
     status, body = await get_start("")
     assert (status, body["point"], body["needs"]) == (200, POINT, ["linux"])
-    assert body["commands"].startswith("(\nset -eu\n")
+    assert body["commands"].startswith("# BEFORE YOU RUN THIS SCRIPT: web-1 must be off")
     assert (await get_start("?for=vmware"))[1]["allowed"] == "libvirt, qemu, kubevirt, proxmox"
     assert (await get_start("?network=a%20b"))[0] == 400
     assert (await get_start("?folder=here"))[0] == 400
-    for yes in ("1", "true", "Yes", "on"):
+    for yes in ("1", "true"):
         assert (await get_start(f"?for=qemu&atOnce={yes}"))[1][
             "allowed"
         ] == "for=libvirt, or a request without atOnce"
-    assert (await get_start("?for=qemu&atOnce=off"))[0] == 200
+    assert (await get_start("?for=qemu&atOnce=0"))[0] == 200
+    assert (await get_start("?for=libvirt&atOnce=yes"))[0] == 400
     assert (await get_start("?point=yesterday"))[0] == 404
     (tmp_path / f"recovery-points/web-1/{POINT}/vda.raw").write_bytes(b"y")
     status, body = await get_start(f"?point={POINT}")

@@ -229,12 +229,13 @@ def commit_failover(
         stored_vm = summarize_vm(store_dir, vm)
         if stored_vm is None or stored_vm.newest is None:
             raise PointsError(f"{vm!r} has no complete recovery point to start from")
-        if stored_vm.failover is not None and start in (None, stored_vm.failover.start):
-            return stored_vm.failover
+        previous = stored_vm.failover
+        # Without a failover ID, only the recovery point shows whether this is the same failover.
+        if previous is not None and (start == previous.start if start else point in (None, previous.point)):
+            return previous
         point_name = stored_vm.newest.path.name if point is None else point
         if find_point(store_dir, vm, point_name) is None:
             raise PointsError(f"{vm!r} has no recovery point {point_name!r}")
-        previous = stored_vm.failover
         is_superseded = (
             previous and script_issued and previous.at > script_issued and previous.point != point_name
         )

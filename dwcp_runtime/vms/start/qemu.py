@@ -98,6 +98,8 @@ def adapt(
             groups.append(allowed.argv)
             if allowed.name == "device":
                 device_ids.add(allowed.properties("driver").get("id", ""))
+    if overrides.cpu_model and not any(option.name == "cpu" for option in options):
+        groups.append(["-cpu", overrides.cpu_model])
     if any(PASSWORD_FILE in each[-1] for each in groups):
         groups.append(PASSWORD_OPTION)
     return groups
