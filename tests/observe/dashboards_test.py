@@ -27,7 +27,7 @@ from tests.fakes.certified_lab import CertifiedLab
 from tests.fakes.http_server import serve_app
 from tests.fakes.key_client import put
 from tests.fakes.point_store import PointStore
-from tests.fakes.region_services import catch_all_app
+from tests.fakes.region_services import STORE_TOKEN, catch_all_app
 from tests.harness.wait import wait_until
 from tests.lab import lab as small_region
 from tests.observe import cluster_metrics
@@ -187,7 +187,9 @@ def transfer(processes: real_region.Region, proxy: Proxy, name: str) -> None:
         file.write(os.urandom(32 << 20))
     before = proxy.up
     request = {"path": name, "name": name, "peer": "lab-2"}
-    created = real_region.request_json(f"{processes.local.url}/transfers", request)
+    created = real_region.request_json(
+        f"{processes.local.url}/transfers", request, Authorization=f"Bearer {STORE_TOKEN}"
+    )
     assert created, processes.log()
     deadline = time.monotonic() + real_region.TIMEOUT_SECONDS
     while proxy.up < before + (1 << 16):

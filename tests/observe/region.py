@@ -20,6 +20,7 @@ import yaml
 from charts_py.contract.access.certificates import agent_name
 from dwcp_runtime.api.auth.tokens import Role, issue_token
 from tests import worker
+from tests.fakes.region_services import STORE_TOKEN_FILE
 from tests.fakes.transfer_agent import write_certificate
 from tests.harness.wait import responds_ok, wait_until
 from tests.repository import ROOT
@@ -90,7 +91,8 @@ class Region:
         `consensus` is the `host:port` of a member. `proxy_port`, if given, forwards to the other region.
         """
         ca = trustme.CA()
-        self._start(self.local.region, *self.local.prepare(ca, "lab-2", proxy_port or self.remote.port))
+        store_argv = self.local.prepare(ca, "lab-2", proxy_port or self.remote.port)
+        self._start(self.local.region, *store_argv, "--token-file", str(STORE_TOKEN_FILE))
         self._start(self.remote.region, *self.remote.prepare(ca, "lab-1", self.local.port))
         tokens = self.root / "tokens"
         tokens.mkdir()
@@ -105,6 +107,7 @@ class Region:
         admin = f"127.0.0.1:{self.local.admin}"
         argv = ["--listen", f"127.0.0.1:{port}", "--metrics", f"127.0.0.1:{metrics}"]
         argv += ["--consensus", consensus, "--agents", admin, "--store", admin]
+        argv += ["--store-token", str(STORE_TOKEN_FILE)]
         self._start(name, "api", *argv, "--tokens", str(self.root / "tokens"))
 
     def _start(self, name: str, *argv: str) -> None:

@@ -425,7 +425,7 @@ function showFailoverForm(vm, points) {
   reconcile($("points"), [
     option("", "Latest"),
     ...points.map((each) => option(each.point, formatTime(each.instant))),
-    ...(isLost(chosen) ? [option(chosen, `${pointTime(chosen)} (${fate(chosen)})`)] : []),
+    ...(isLost(chosen) ? [option(chosen, `${pointTime(chosen)} (lost)`)] : []),
   ]);
   if ($("points").value !== chosen) $("points").value = chosen;
   const refusal = isLost(chosen) ? `The recovery point of ${pointTime(chosen)} ${fate(chosen)}. Choose another.` : "";
