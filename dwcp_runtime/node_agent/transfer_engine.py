@@ -28,13 +28,11 @@ from dwcp_runtime.process.tls_context import TlsContexts
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.connection.dial import dial
 from dwcp_runtime.transport.connection.socket_options import SocketOptions
-from dwcp_runtime.transport.file_version import OLDER
 from dwcp_runtime.transport.progress import Progress
 from dwcp_runtime.transport.receive.receiver import Receiver
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.send.steering import MAX_BLOCK_SECONDS
-from dwcp_runtime.transport.wire.capabilities import NONE, Capability
 from dwcp_runtime.transport.wire.limits import DEFAULT_BLOCK
 from dwcp_runtime.vms.recovery_points import failed_attempt, retention
 
@@ -117,7 +115,6 @@ class TransferEngine:
             source_name=os.path.relpath(request.path, self._root),
             replaces=request.replaces,
             # An older receiver would replace an existing file unconditionally.
-            needs=NONE if request.replaces == OLDER else Capability.ORIGIN,
         )
         nodelay = self._config.networking.tcp_nodelay
 

@@ -47,7 +47,7 @@ interruption, and reference data that the receiver already has.
 
 
 class BundleFlags(IntFlag):
-    """Options that apply to all entries of a bundle. A receiver without TREES supports only the first bit."""
+    """Options that apply to all entries of a bundle."""
 
     ARCHIVE = 1
     """Preserve all attributes. Otherwise only the permissions of new files are set."""
@@ -83,10 +83,6 @@ class ContentMode(IntEnum):
     For a directory: all its members are present if the digest in `link` matches the receiver's; see
     `directory_digest`.
     """
-    ANNOUNCED = 3
-    """For a directory: queries about it will follow. Only older senders use this, and it needs no
-    response.
-    """
     MEMBERS = 4
     """For a directory: the receiver reports which of the members whose digests are in `link` are missing or
     different.
@@ -97,7 +93,7 @@ class ContentMode(IntEnum):
     """
 
 
-_CONTENT_MODES: Final = tuple(ContentMode)
+_CONTENT_MODES: Final = {mode.value: mode for mode in ContentMode}
 
 
 class Entry(NamedTuple):
@@ -126,19 +122,14 @@ class Entry(NamedTuple):
     def replaces(self) -> bool:
         """Whether the entry may replace an existing entry of another type.
 
-        A directory may replace a file or link, and anything else may replace an empty directory. Older
-        senders use the flag to mean any directory.
+        A directory may replace a file or link, and anything else may replace an empty directory.
         """
-        return self.mode & (_REPLACES if self.is_directory else _REPLACES | _REPLACES_EMPTY) != 0
+        return self.mode & (_REPLACES if self.is_directory else _REPLACES_EMPTY) != 0
 
     @property
     def keeps_links(self) -> bool:
         """Whether this is a directory that must neither follow nor replace a symlink with the same name."""
         return self.is_directory and self.mode & _REPLACES_EMPTY != 0
-
-    def without_tree_features(self) -> Entry:
-        """Return a copy for a receiver without TREES."""
-        return self._replace(mode=self.mode & ~(_REPLACES | _REPLACES_EMPTY), extended=b"")
 
     def replacing(self, *, allowed: bool = True) -> Entry:
         """Return a copy that may replace an entry of another type, if `allowed`.
@@ -211,7 +202,7 @@ def _entries(data: memoryview, count: int, *, is_extended: bool) -> Iterator[tup
                 data, offset
             )
             kind = _CONTENT_MODES[content]
-        except (struct.error, IndexError):
+        except (struct.error, KeyError):
             raise _malformed(f"entry {index} is invalid") from None
         # Copy all four strings at once, because there may be millions of entries.
         name_end = lengths[0]

@@ -24,7 +24,6 @@ from blake3 import blake3
 from dwcp_runtime.transport.target_name import RECEIVER_DIR
 
 NOT_A_DIRECTORY: Final = "the name exists and is not a directory"
-"""Senders match this exact text to learn from an older receiver that a name exists; see `spelling`."""
 
 IGNORED_IN_EMPTY_SOURCE: Final = frozenset({"lost+found", RECEIVER_DIR})
 """Directories that fsck and dwcp create. A source that has files only in these counts as empty."""
@@ -221,7 +220,7 @@ def plan(
         if collector.names and (sent_name := unidentified.get(name.rpartition("/")[0])) is not None:
             result.refused[name] = (
                 f"not removed, because the receiver cannot tell whether {sent_name} is another spelling of "
-                "this name; upgrade NovaCron there, or remove the entry with `dwcp rm`"
+                "this name; remove the entry with `dwcp rm`"
             )
             continue
         if is_replaced and collector.excluded:
@@ -300,5 +299,5 @@ def replacement_refusal(
     if not inside:
         return None
     others = f" and {len(inside) - 1} more" if len(inside) > 1 else ""
-    advice = "use --delete with a current version of dwcp to remove it"
+    advice = "use --delete to remove it"
     return f"a non-empty directory with that name exists; {advice}. It contains {inside[0]!r}{others}"

@@ -1,7 +1,6 @@
 """Trace spans for transfers: the attributes that each side records, and the phases of a transfer.
 
-The sender passes its trace context to the receiver, so that both sides appear in one trace. Older receivers
-do not support this. In that case, use the transfer ID, which both sides record, to correlate their spans.
+The sender passes its trace context to the receiver, so that both sides appear in one trace.
 """
 
 from __future__ import annotations

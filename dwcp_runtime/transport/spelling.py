@@ -31,11 +31,7 @@ REFUSED: Final = b"refused"
 
 
 def lookup_entry(name: bytes) -> Entry:
-    """Return the entry that looks up `name`. It must be sent in a dry run that reports changes.
-
-    A receiver of 3.6.0 or earlier takes it for an ordinary directory that may not replace anything. Its
-    response still shows whether the name exists, even as a dangling symlink.
-    """
+    """Return the entry that looks up `name`. It must be sent in a dry run that reports changes."""
     return Entry(name, stat.S_IFDIR | 0o700, link=_LOOKUP).replacing(allowed=False)
 
 

@@ -9,8 +9,6 @@ from dwcp_runtime.node_agent import admin
 from dwcp_runtime.transport.connection.patience import ReceiverStalledError
 from dwcp_runtime.transport.query.client import QueryClient
 from dwcp_runtime.transport.query.server import QueryServer
-from dwcp_runtime.transport.receive import stall_reporter
-from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.errors import DwcpError
 from tests.dwcp import processes
 from tests.dwcp.processes import ReceiverProcess, SenderProcess
@@ -66,17 +64,6 @@ async def test_freeze_shorter_than_the_patience_costs_no_connection(tmp_path, vo
         assert (await sending).error is None
         await ends.receiver.wait_idle()
     assert [each.error for each in ends.ended] == [None]
-
-
-async def test_sender_without_stall_reports_is_told_why_and_gives_up(tmp_path, volume, monkeypatch):
-    monkeypatch.setattr(stall_reporter, "OLDER_SENDER_TIMEOUT_SECONDS", 5)
-    offer = Offer(capabilities=ALL & ~Capability.STALLS)
-    async with receiving(volume) as ends:
-        with frozen(volume):
-            async with asyncio.timeout(processes.TIMEOUT_SECONDS):
-                result = await ends.send(image(tmp_path / "file", MIB), offer=offer)
-        await ends.receiver.wait_idle()
-    assert "the volume of the receiver has not responded" in result.error
 
 
 async def test_removal_gives_up(volume):

@@ -77,7 +77,7 @@ async def _has_files(client: QueryClient, name: str, filters: Filters) -> bool:
     """
     directories = [name]
     while directories:
-        entries = (await client.query("list", directories, deep=False)).entries
+        entries = (await client.query("list", directories)).entries
         directories = []
         for member, mode, *_ in entries:
             is_directory = stat.S_ISDIR(mode)

@@ -32,15 +32,12 @@ def report_many(
         console.err(f"dwcp: and {len(skipped) - _MAX_LISTED_FILES} more; use --json to list all of them")
     succeeded = sender.progress().state is State.DONE and not skipped
     if not (quiet and succeeded):
-        lost = [f"{kind} ({_format_file_count(count)})" for kind, count in sender.dropped_metadata.items()]
-        if lost:
-            console.err(f"dwcp: --archive could not preserve: {', '.join(lost)}")
         console.err(_summary(sender, is_dry=is_dry))
     return {
         "files": sender.files,
         "unchanged": sender.unchanged,
         "unchanged_by_time": sender.unchanged_by_time,
-        "left_behind": {kind.replace(" ", "_"): count for kind, count in sender.dropped_metadata.items()},
+        "left_behind": {},
         "changes": ({"change": change.value, "name": name} for name, change in sender.changes),
         "left": [{"path": file.path, "reason": file.reason} for file in skipped],
     }

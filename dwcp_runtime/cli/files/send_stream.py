@@ -100,7 +100,7 @@ def stream_request(arguments: argparse.Namespace, request: SendRequest) -> SendR
         source=source,
         block_size=PIPE_BLOCK,
         store_flags=StoreFlags.UNKNOWN_SIZE,
-        needs=Capability.PUT | Capability.ORIGIN,
+        needs=Capability.PUT,
     )
 
 

@@ -55,7 +55,6 @@ def report_for(capsys, **fields):
         "files": 4,
         "unchanged": 1,
         "unchanged_by_time": 0,
-        "dropped_metadata": {},
         "changes": [],
     }
     report = report_many(SimpleNamespace(progress=lambda: done, **{**defaults, **fields}))
@@ -77,9 +76,3 @@ def test_summary_mentions_skipped_and_unverified_files(capsys):
     report, (stderr,) = report_for(capsys, unchanged_by_time=2)
     assert report["unchanged_by_time"] == 2
     assert "because their size and modification time match (2 files; use --checksum" in stderr
-
-
-def test_attributes_that_archive_cannot_preserve_are_reported_in_text_and_json(capsys):
-    report, (stderr, _) = report_for(capsys, dropped_metadata={"access control lists": 2, "capabilities": 1})
-    assert stderr.endswith("could not preserve: access control lists (2 files), capabilities (1 file)")
-    assert report["left_behind"] == {"access_control_lists": 2, "capabilities": 1}

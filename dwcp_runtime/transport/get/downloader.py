@@ -31,13 +31,12 @@ from dwcp_runtime.transport.lifetime import Lifetime
 from dwcp_runtime.transport.packed_list import PackedList
 from dwcp_runtime.transport.progress import FINAL_STATES, Progress, State
 from dwcp_runtime.transport.query.server import QueryServer
-from dwcp_runtime.transport.receive.confirmed_names import ConfirmedNames
 from dwcp_runtime.transport.receive.receiver import Receiver
 from dwcp_runtime.transport.receive.staging import INCOMING, stage_path
 from dwcp_runtime.transport.send.combined_progress import add_progress
 from dwcp_runtime.transport.send.retry import Retry
 from dwcp_runtime.transport.target_name import RECEIVER_DIR, components
-from dwcp_runtime.transport.wire.capabilities import SINGLE_FILE, Capability, Offer
+from dwcp_runtime.transport.wire.capabilities import SINGLE_FILE, Offer
 from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Ask, Call, Frame, Get, Reply
@@ -127,12 +126,6 @@ class BaseDownloader(ABC):
         channel, agreement = await dial_and_negotiate(self._dial, Offer())
         self._channel = channel
         try:
-            if Capability.GET not in agreement.capabilities:
-                raise DwcpError(
-                    ErrorCode.VERSION,
-                    f"{peer} runs an older version that does not support downloads; upgrade NovaCron "
-                    "there, or send the file from there with `dwcp send`",
-                )
             connection = FrameConnection(channel, agreement, ConnectionRole.REQUEST_FROM_SENDER)
             await connection.send(self._request_frame())
             await self._handle_calls(connection, receiver)
@@ -359,7 +352,6 @@ class DirectoryDownloader(BaseDownloader):
         try:
             await self._download(receiver)
         finally:
-            ConfirmedNames(directory / INCOMING).clear()
             clean_up(directory, [run.name for run in self._runs if run.state is State.DONE])
         return self.outcome
 

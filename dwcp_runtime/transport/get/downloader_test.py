@@ -1,6 +1,5 @@
 import stat
 from contextlib import asynccontextmanager
-from functools import partial
 from unittest.mock import Mock
 
 import pytest
@@ -126,21 +125,12 @@ async def test_file_modified_during_download_is_not_published(tmp_path, ends):
     assert not path.exists()
 
 
-@pytest.mark.parametrize(
-    ("start_server", "code", "message"),
-    [
-        (receiving, "unauthorised", "--readable"),
-        (partial(serving, offer=Offer(capabilities=SINGLE_FILE)), "version", "upgrade NovaCron there"),
-    ],
-)
-async def test_download_from_unreadable_or_old_receiver_fails_with_advice(
-    tmp_path, start_server, code, message
-):
-    async with start_server(tmp_path / "there") as ends:
+async def test_download_from_unreadable_receiver_fails_with_advice(tmp_path):
+    async with receiving(tmp_path / "there") as ends:
         image(tmp_path / "there" / "disk.img", 10)
         refused = await make_downloader(ends, "disk.img", tmp_path / "here" / "disk.img").run()
-        assert refused.code == code
-        assert message in refused.error
+        assert refused.code == "unauthorised"
+        assert "--readable" in refused.error
         assert list((tmp_path / "here").iterdir()) == []
 
 

@@ -148,7 +148,6 @@ class GetServer:
                 "files": sender.files,
                 "unchanged": sender.unchanged,
                 "unchanged_by_time": sender.unchanged_by_time,
-                "left_behind": sender.dropped_metadata,
                 "wire": progress.wire,
                 "size": progress.size,
                 "itself": itself,

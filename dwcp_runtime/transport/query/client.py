@@ -13,9 +13,9 @@ from dwcp_runtime.transport.connection.frame_connection import FrameConnection, 
 from dwcp_runtime.transport.connection.patience import Patience, ReceiverStalledError
 from dwcp_runtime.transport.removal import Tree
 from dwcp_runtime.transport.send.retry import Retry
-from dwcp_runtime.transport.wire.capabilities import Capability, Offer
+from dwcp_runtime.transport.wire.capabilities import Offer
 from dwcp_runtime.transport.wire.connection_role import ConnectionRole
-from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, UnsupportedByPeerError
+from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Ask, Reply
 
 _MAX_QUERY_BYTES: Final = 48 * 1024
@@ -71,13 +71,14 @@ class QueryClient:
         digests = dict(trees)
         for batch in _batches(list(digests), extra_bytes=_DIGEST_BYTES):
             only = [digests[name] for name in batch]
-            await self._send_query({"remove": batch, "deep": True, "only": only, "spellings": True}, result)
+            await self._send_query({"remove": batch, "deep": True, "only": only}, result)
         return result
 
     async def _send_query(self, query: dict[str, Any], result: QueryResult) -> None:
         connection = await self._connect()
         try:
-            await connection.send(Ask(body=json.dumps(query)))
+            # Without `spellings`, a 3.7.0 receiver may refuse to remove a respelled entry.
+            await connection.send(Ask(body=json.dumps({**query, "spellings": True})))
             await _receive(connection, self.peer, Patience(self.retry_timeout, self.peer), result)
         except ReceiverStalledError as error:
             if "remove" not in query:
@@ -96,12 +97,6 @@ class QueryClient:
                 break
             except DwcpError as error:
                 await asyncio.sleep(retry.next_delay(error, loop.time()))
-        if Capability.ASK not in agreement.capabilities:
-            channel.close()
-            raise UnsupportedByPeerError(
-                ErrorCode.VERSION,
-                f"{self.peer} runs an older version that cannot list its files; upgrade NovaCron there",
-            )
         return FrameConnection(channel, agreement, ConnectionRole.REQUEST_FROM_SENDER)
 
 

@@ -15,7 +15,6 @@ from dwcp_runtime.transport import owners
 from dwcp_runtime.transport.path_confinement import PathRefusedError, Place, is_reserved
 from dwcp_runtime.transport.receive import journal, remover
 from dwcp_runtime.transport.receive.bundle_paths import BundlePaths
-from dwcp_runtime.transport.receive.confirmed_names import ConfirmedNames
 from dwcp_runtime.transport.receive.resume import remove_stage
 from dwcp_runtime.transport.receive.staging import INCOMING, STAGED_NAME_XATTR, stage_path
 from dwcp_runtime.transport.removal import Tree
@@ -141,31 +140,24 @@ def remove(root: Path, names: Sequence[str], refusals: Refusals, *, deep: bool) 
                 raise FileNotFoundError
             return 1
         if stat.S_ISDIR(status.st_mode) and not deep:
-            # Released clients match this exact text to suggest `-r`.
+            # `dwcp rm` matches this exact text to suggest `-r`.
             raise PathRefusedError("it is a folder")
         return remover.remove(places, place, status)
 
     return _remove_each(root, names, refusals, remove_one)
 
 
-def start_older_mirror(root: Path, directories: Sequence[str]) -> None:
-    """Note that an older sender has listed these directories to mirror them; see `ConfirmedNames`."""
-    ConfirmedNames(root / INCOMING).start(directories)
-
-
-def remove_only(root: Path, trees: Iterable[Tree], refusals: Refusals, *, checks_spellings: bool) -> int:
+def remove_only(root: Path, trees: Iterable[Tree], refusals: Refusals) -> int:
     """Remove exactly the trees that a sender listed, verifying each by its digest.
 
-    `checks_spellings` is False for an older sender; see `ConfirmedNames`. Return the number of files and
-    directories that were removed.
+    Return the number of files and directories that were removed.
     """
     digests = dict(trees)
-    confirmed = ConfirmedNames(root / INCOMING)
 
     def remove_one(places: BundlePaths, name: str) -> int:
         place, only = places.resolve(os.fsencode(name)), digests[name]
         status = places.lstat(place)
-        if status is None or not (checks_spellings or confirmed.may_remove(places, name)):
+        if status is None:
             return 0
         if stat.S_ISDIR(status.st_mode) != (only is not None):
             raise PathRefusedError("not removed, because it was replaced after it was listed")

@@ -50,18 +50,10 @@ class QueryServer:
             removed = (
                 remote_listing.remove(self._root, names, refusals, deep=deep)
                 if only is None
-                else remote_listing.remove_only(
-                    self._root,
-                    map(Tree, names, only),
-                    refusals,
-                    checks_spellings=bool(query.get("spellings")),
-                )
+                else remote_listing.remove_only(self._root, map(Tree, names, only), refusals)
             )
             yield json.dumps({"removed": removed})
         else:
-            # Only the mirrors of 3.6.0 and earlier send a listing without any option.
-            if query.keys() == {"list"}:
-                remote_listing.start_older_mirror(self._root, query["list"])
             entries = remote_listing.list_entries(
                 self._root,
                 query.get("list", ()),

@@ -8,7 +8,7 @@ import msgspec
 
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_negotiate
-from dwcp_runtime.transport.wire.capabilities import Capability, Offer
+from dwcp_runtime.transport.wire.capabilities import Offer
 from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Ask, Reply
@@ -37,7 +37,7 @@ class SyncReport:
     """True if the VM is known to be shut off on this host."""
     final: FinalPointQuery | None = None
     host: str | None = None
-    """The host's name in the records of its recovery points. Releases up to 3.6.0 omit it."""
+    """The host's name in the records of its recovery points."""
 
 
 @dataclass(frozen=True)
@@ -51,14 +51,12 @@ class _Response:
 
 
 async def send(dial: Dial, offer: Offer, report: SyncReport) -> bool:
-    """Send the report if the receiver supports it. Return whether it needs the final recovery point again.
+    """Send the report. Return whether the receiver needs the final recovery point again.
 
     Raises DwcpError.
     """
     channel, agreement = await dial_and_negotiate(dial, offer)
     try:
-        if Capability.ASK | Capability.SYNC_REPORTS not in agreement.capabilities:
-            return False
         connection = FrameConnection(channel, agreement, ConnectionRole.REQUEST_FROM_SENDER)
         await connection.send(Ask(body=msgspec.json.encode(_Request(report)).decode()))
         while (frame := await connection.next_frame()) is not None:

@@ -6,7 +6,6 @@ import asyncio
 from collections.abc import Callable
 
 from dwcp_runtime.transport.connection.frame_connection import HANDSHAKE_TIMEOUT_SECONDS, FrameConnection
-from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_decoder import FrameArrived
 from dwcp_runtime.transport.wire.frames import Open, Ping, Pong, Unpack
@@ -14,7 +13,7 @@ from dwcp_runtime.transport.wire.frames import Open, Ping, Pong, Unpack
 
 def is_bundle_in_series(connection: FrameConnection, request: Open) -> bool:
     """Return whether `request` opens a bundle that further bundles may follow on this connection."""
-    return isinstance(request, Unpack) and Capability.REUSE in connection.agreement.capabilities
+    return isinstance(request, Unpack)
 
 
 async def wait_for_next(

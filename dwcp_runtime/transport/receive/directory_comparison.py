@@ -28,10 +28,10 @@ class DirectoryComparer:
         """The member digests of `_cached_directory`, the directory that was queried last."""
 
     def compare(self, entry: Entry) -> tuple[Outcome, bytes] | None:
-        """Return the outcome and its detail, or None if the directory matches or the entry is not a query."""
+        """Return the outcome and its detail, or None if the directory matches."""
         if entry.content is ContentMode.MEMBERS:
             return self._find_missing_members(entry)
-        return self._compare_digest(entry) if entry.content is ContentMode.PRESENT else None
+        return self._compare_digest(entry)
 
     def _compare_digest(self, entry: Entry) -> tuple[Outcome, bytes] | None:
         parts, existing = self._locate(entry)

@@ -34,7 +34,6 @@ from dwcp_runtime.transport.receive.stage_work import StageWork
 from dwcp_runtime.transport.receive.staging import BaselineChanges, Staging
 from dwcp_runtime.transport.receive.streams import BlockIntake, BlockReader, ReceiveStreams
 from dwcp_runtime.transport.wire import frames
-from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_decoder import FrameArrived
 from dwcp_runtime.transport.wire.limits import MAX_ENTRIES, MAX_OUTCOMES
@@ -246,8 +245,7 @@ class IncomingTransfer:
     @property
     def _lists_zero_runs(self) -> bool:
         """A VM's disk starts as the previous one, so all its blocks are listed, and most may be holes."""
-        is_supported = Capability.ZERO_RUNS in self._connection.agreement.capabilities
-        return is_supported and point_parts.is_part(self._connection, self._request)
+        return point_parts.is_part(self._connection, self._request)
 
     async def _read_control_frames(self, staging: Staging, intake: BlockIntake) -> None:
         """Handle frames from the control connection until cancelled."""
@@ -313,8 +311,7 @@ class IncomingTransfer:
         intake.is_complete = True
         await self._work.wait_idle()
         path = await self._work.run(staging.publish, root)
-        supports_outcomes = Capability.BUNDLES in self._connection.agreement.capabilities
-        outcomes = staging.target.outcomes if supports_outcomes else ()
+        outcomes = staging.target.outcomes
         self._refused_entries = sum(outcome is frames.Outcome.REFUSED for _, outcome, _ in outcomes)
         for first in range(0, len(outcomes), MAX_OUTCOMES):
             await self._connection.send(frames.Unpacked(entries=outcomes[first : first + MAX_OUTCOMES]))

@@ -246,8 +246,7 @@ class Receiver:
                 await self.on_get(connection, call, peer)
             case _:
                 stalls = StallReporter(connection, self.volume_monitor)
-                is_transfer = isinstance(event, FrameArrived) and isinstance(event.frame, Open)
-                with stalls.running(is_transfer=is_transfer):
+                with stalls.running():
                     await self._serve_request(
                         connection, event, peer, stalls, only_points=only_points, point_handler=point_handler
                     )
@@ -265,10 +264,7 @@ class Receiver:
         """Serve a connection whose first frame is a request that needs the volume."""
         run_transfer = partial(self._run_transfer, connection, peer, stalls, point_handler)
         match event:
-            case FrameArrived(frame=Ask() as ask) if (
-                Capability.SYNC_REPORTS in connection.agreement.capabilities
-                and (report := sync_report.parse(ask)) is not None
-            ):
+            case FrameArrived(frame=Ask() as ask) if (report := sync_report.parse(ask)) is not None:
                 resend = point_handler is not None and await self._use_volume(
                     connection, partial(point_handler.on_sync_report, self._shared.directory, report)
                 )

@@ -17,7 +17,7 @@ from dwcp_runtime.transport.receive import receiver as receiver_module
 from dwcp_runtime.transport.receive.budgets import MemoryBudget
 from dwcp_runtime.transport.receive.staging import INCOMING, Staging
 from dwcp_runtime.transport.wire import preamble
-from dwcp_runtime.transport.wire.capabilities import Offer
+from dwcp_runtime.transport.wire.capabilities import ALL, Offer
 from dwcp_runtime.transport.wire.conftest import feed
 from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
@@ -146,7 +146,7 @@ async def test_rejected_handshake_gets_the_full_response_and_no_reset(ends, firs
 
 @pytest.mark.parametrize(
     "hello",
-    [b"", encode(Hello(capabilities=0, max_block=MIN_BLOCK, max_streams=1))],
+    [b"", encode(Hello(capabilities=ALL, max_block=MIN_BLOCK, max_streams=1))],
     ids=["before hello", "after it"],
 )
 async def test_stalled_handshake_gets_a_timeout_error_frame(tmp_path, monkeypatch, hello):

@@ -108,7 +108,7 @@ class ReplaceGuard:
         """Return whether the existing file came from a transfer and has not been modified since."""
         if read_provenance(self.path) is not None:
             return True
-        # A file from an older sender has no provenance, but its `.done` journal is kept for several days.
+        # A file from `dwcp send` has no provenance, but its `.done` journal is kept for several days.
         with suppress(FileNotFoundError):
             return self.done_journal.stat().st_mtime_ns >= self.path.stat().st_mtime_ns
         return False

@@ -6,9 +6,8 @@ import pytest
 from dwcp_runtime.transport.file_version import ANYTHING, NOTHING, OLDER, Version, tag
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.receive import replace_guard
-from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from tests.fakes.transfer_ends import image, random_bytes, receiving
+from tests.fakes.transfer_ends import image, random_bytes
 from tests.harness.wait import until
 
 SIZE = 3 * MIN_BLOCK + 5
@@ -114,13 +113,3 @@ async def test_received_file_records_its_provenance(ends, source):
     assert done.version == version and done.begun < done.ended
     provenance = replace_guard.read_provenance(ends.directory / "vm" / "copy.img")
     assert provenance.peer.startswith("127.0.0.1") and provenance.version == version
-
-
-async def test_receiver_without_origin_support_replaces_unless_the_sender_requires_it(tmp_path, source):
-    older = Offer(capabilities=ALL & ~Capability.ORIGIN)
-    async with receiving(tmp_path / "there", offer=older) as ends:
-        image(ends.directory / "disk.img", 70, seed=2)
-        # This fails before the receiver sees a transfer.
-        refused = await ends.send(source, source_name="disk.img", replaces=NOTHING, needs=Capability.ORIGIN)
-        assert refused.code == "version" and "upgrade it" in refused.error
-        assert (await send_and_wait(ends, source)).state is State.DONE

@@ -5,18 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import Final
 
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection
-from dwcp_runtime.transport.connection.patience import ReceiverStalledError
 from dwcp_runtime.transport.receive.volume_monitor import TICK_SECONDS, VolumeMonitor
-from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.frames import Stalled
 from dwcp_runtime.transport.wire.limits import MIN_STALL_SECONDS
-
-OLDER_SENDER_TIMEOUT_SECONDS: Final = 60.0
-"""When to end the transfer of a sender that does not support STALLED. This is the default `--patience`."""
 
 
 class StallReporter:
@@ -32,15 +26,14 @@ class StallReporter:
         self._has_progressed = True
 
     @contextmanager
-    def running(self, *, is_transfer: bool) -> Iterator[None]:
-        task = asyncio.create_task(self._run(is_transfer=is_transfer))
+    def running(self) -> Iterator[None]:
+        task = asyncio.create_task(self._run())
         try:
             yield
         finally:
             task.cancel()
 
-    async def _run(self, *, is_transfer: bool) -> None:
-        is_supported = Capability.STALLS in self._connection.agreement.capabilities
+    async def _run(self) -> None:
         silent_at_progress = 0.0
         # The task that serves the connection detects a disconnected peer.
         with suppress(DwcpError):
@@ -52,8 +45,5 @@ class StallReporter:
                 if self._has_progressed or silent < silent_at_progress:
                     self._has_progressed, silent_at_progress = False, silent
                 seconds = int(silent - silent_at_progress)
-                if is_supported and seconds >= MIN_STALL_SECONDS:
+                if seconds >= MIN_STALL_SECONDS:
                     await self._connection.send(Stalled(seconds=seconds))
-                elif is_transfer and seconds >= OLDER_SENDER_TIMEOUT_SECONDS:
-                    await self._connection.send_error(ReceiverStalledError("the receiver", seconds))
-                    return

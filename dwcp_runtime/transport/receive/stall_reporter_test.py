@@ -10,10 +10,8 @@ import pytest
 from dwcp_runtime.transport.connection.patience import ReceiverStalledError
 from dwcp_runtime.transport.receive import stall_reporter, volume_monitor
 from dwcp_runtime.transport.receive.staging import Staging
-from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from tests.fakes.transfer_ends import image, receiving
 
-OLDER = Offer(capabilities=ALL & ~Capability.STALLS)
 STALL_SECONDS = 1
 
 pytestmark = pytest.mark.slow
@@ -24,7 +22,6 @@ def short_timeouts(monkeypatch):
     for module in (stall_reporter, volume_monitor):
         monkeypatch.setattr(module, "TICK_SECONDS", 0.125)
         monkeypatch.setattr(module, "MIN_STALL_SECONDS", STALL_SECONDS)
-    monkeypatch.setattr(stall_reporter, "OLDER_SENDER_TIMEOUT_SECONDS", STALL_SECONDS)
     monkeypatch.setattr(volume_monitor, "sectors_written", lambda device: None)
 
 
@@ -51,25 +48,23 @@ def open_slowly(monkeypatch, *, reports_progress):
     monkeypatch.setattr(Staging, "open", work)
 
 
-async def send(tmp_path, **request):
+async def send(tmp_path):
     async with receiving(tmp_path / "in") as ends:
-        sender = ends.sender(image(tmp_path / "file", 1000), retry_timeout=0, **request)
+        sender = ends.sender(image(tmp_path / "file", 1000), retry_timeout=0)
         await sender.run()
         await ends.receiver.wait_idle()
     return sender.error
 
 
-@pytest.mark.parametrize("offer", [Offer(), OLDER], ids=["current", "older"])
-async def test_long_work_on_a_responsive_volume_finishes(tmp_path, monkeypatch, offer):
+async def test_long_work_on_a_responsive_volume_finishes(tmp_path, monkeypatch):
     monkeypatch.setattr(volume_monitor, "probe_volume", lambda directory: None)
     open_slowly(monkeypatch, reports_progress=False)
-    assert await send(tmp_path, offer=offer) is None
+    assert await send(tmp_path) is None
 
 
-@pytest.mark.parametrize("offer", [Offer(), OLDER], ids=["current", "older"])
-async def test_work_that_progresses_finishes_while_the_probe_waits(tmp_path, monkeypatch, probe_hangs, offer):
+async def test_work_that_progresses_finishes_while_the_probe_waits(tmp_path, monkeypatch, probe_hangs):
     open_slowly(monkeypatch, reports_progress=True)
-    assert await send(tmp_path, offer=offer) is None
+    assert await send(tmp_path) is None
 
 
 async def test_disk_that_is_busy_writing_is_not_stalled(tmp_path, monkeypatch, probe_hangs):

@@ -6,7 +6,7 @@ import errno
 import os
 import tempfile
 from collections import defaultdict
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
@@ -31,12 +31,6 @@ def stored_names(dir_fd: int, names: Iterable[str], scratch: Path) -> dict[str, 
     if unlisted := [name for name in existing if name not in found]:
         found |= _by_inode(dir_fd, unlisted, listed)
     return {name: found[name][0] if len(found[name]) == 1 else None for name in existing}
-
-
-def unlisted_names(dir_fd: int, names: Collection[str]) -> list[str]:
-    """Return the names that exist in a directory, but that it lists under another spelling."""
-    listed = set(os.listdir(dir_fd))
-    return [name for name in names if name not in listed and _inode(dir_fd, name) is not None]
 
 
 def _by_experiment(names: Iterable[str], listed: Iterable[str], scratch: Path) -> dict[str, list[str]]:

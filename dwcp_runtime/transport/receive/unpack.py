@@ -23,7 +23,6 @@ from dwcp_runtime.transport.path_confinement import PathRefusedError, Place, che
 from dwcp_runtime.transport.receive.access import is_permitted, requested_mode, set_mode, set_owner_and_mode
 from dwcp_runtime.transport.receive.attributes import AttributeSetter
 from dwcp_runtime.transport.receive.bundle_paths import BundlePaths
-from dwcp_runtime.transport.receive.confirmed_names import ConfirmedNames
 from dwcp_runtime.transport.receive.directory_comparison import DirectoryComparer
 from dwcp_runtime.transport.receive.file_system import (
     process_umask,
@@ -33,7 +32,7 @@ from dwcp_runtime.transport.receive.file_system import (
 from dwcp_runtime.transport.receive.journal import Journal
 from dwcp_runtime.transport.receive.remover import list_names, remove_single, rename_into_place
 from dwcp_runtime.transport.receive.resume import PRIVATE_MODE, OpenedStage, StageFiles, open_part
-from dwcp_runtime.transport.receive.stored_names import stored_names, unlisted_names
+from dwcp_runtime.transport.receive.stored_names import stored_names
 from dwcp_runtime.transport.receive.target_file import FILE_TYPE_NAMES, TargetFile
 from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.transport.wire.limits import MAX_DETAIL
@@ -95,9 +94,6 @@ class BundleTarget(TargetFile):
         """
         self._lookups: dict[bytes, dict[int, Place]] = {}
         """For each directory, the names to look up in it by entry index."""
-        self._confirmed_names = ConfirmedNames(stage_dir.parent)
-        self._accepted: dict[bytes, list[bytes]] | None = None
-        """For each directory, the entries that were not refused. None unless `ConfirmedNames` needs them."""
         self._reported_changes: set[int] = set()
         self._changed = False
 
@@ -133,8 +129,6 @@ class BundleTarget(TargetFile):
         self._archive = BundleFlags.ARCHIVE in self._head
         self._is_extended = BundleFlags.EXTENDED in self._head
         self._dry = self._paths.is_read_only = BundleFlags.DRY_RUN in self._head
-        if not self._dry and self._confirmed_names.is_recording:
-            self._accepted = {}
         shutil.rmtree(self._stage_dir, ignore_errors=True)
         self._stage_dir.mkdir(mode=0o700)
         self._stage_dir_fd = os.open(self._stage_dir, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
@@ -143,8 +137,6 @@ class BundleTarget(TargetFile):
                 self._try_entry(index, self._unpack_entry, entry, content)
             for lookups in self._lookups.values():
                 self._look_up(lookups)
-            if self._accepted:
-                self._record_other_spellings(self._accepted)
             if self._staged:
                 sync_file_system(self._stage_dir)
             for index, parts in self._staged:
@@ -196,9 +188,6 @@ class BundleTarget(TargetFile):
             self._directories.append((index, entry))
         elif (result := self._comparer.compare(entry)) is not None:
             self._add_outcome(index, *result)
-        # A directory with neither flag was named on the command line, so a mirror does not remove it.
-        if self._accepted is not None and (not entry.is_directory or entry.replaces or entry.keeps_links):
-            self._accepted.setdefault(entry.name.rpartition(b"/")[0], []).append(entry.name)
 
     def _look_up(self, lookups: dict[int, Place]) -> None:
         """Report the entry that each of these names refers to. They are all in one directory."""
@@ -216,19 +205,6 @@ class BundleTarget(TargetFile):
                 self._add_outcome(index, Outcome.SAME_SIZE, spelling.UNIDENTIFIED)
             else:
                 self._add_outcome(index, Outcome.SAME_SIZE, spelling.name_digest(name))
-
-    def _record_other_spellings(self, accepted: dict[bytes, list[bytes]]) -> None:
-        """Record the accepted names whose entries the file system lists under another spelling."""
-        for directory, names in accepted.items():
-            try:
-                parent = self._paths.parent(self._paths.resolve(names[0]))
-                unlisted = unlisted_names(parent, [os.fsdecode(name.rpartition(b"/")[2]) for name in names])
-            except (PermissionError, NotADirectoryError, PathRefusedError):
-                # A mirror cannot list this directory either, so it removes nothing from it.
-                continue
-            if unlisted:
-                self._confirmed_names.add(os.fsdecode(directory), unlisted)
-                self._changed = True
 
     def _rename_into_place(self, index: int, parts: Place) -> None:
         check_keeps_backup(self.path, parts)

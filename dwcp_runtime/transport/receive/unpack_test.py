@@ -105,10 +105,10 @@ def test_only_regular_files_are_replaced(unpack, tmp_path):
     assert "is not a directory" in refusal(unpack((Entry(b"file", stat.S_IFDIR | 0o755), b"")))
 
 
-def test_older_sender_cannot_replace_a_non_empty_directory(unpack, tmp_path):
+def test_file_replaces_only_an_empty_directory(unpack, tmp_path):
     (tmp_path / "there/folder/in").mkdir(parents=True)
     (tmp_path / "there/empty").mkdir()
-    may_replace_bit = 1 << 31
+    may_replace_bit = 1 << 30
     for archive in (False, True):
         assert "It contains 'in'" in refusal(
             unpack(file("folder", mode=may_replace_bit | 0o644), archive=archive)

@@ -12,17 +12,17 @@ from typing import Final
 from blake3 import blake3
 
 from dwcp_runtime.process.memory_file import create_memory_file
-from dwcp_runtime.transport import bundle, removal, spelling
+from dwcp_runtime.transport import bundle, spelling
 from dwcp_runtime.transport.bundle import NO_FLAGS, BundleFlags, ContentMode, Entry
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.send.changes import Change, ChangeLog
 from dwcp_runtime.transport.send.combined_progress import CombinedProgress
 from dwcp_runtime.transport.send.connections import ControlConnectionCache
-from dwcp_runtime.transport.send.listing import LINKS, Listing, LocalEntry, SkippedEntry
+from dwcp_runtime.transport.send.listing import Listing, LocalEntry, SkippedEntry
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.sender import Sender
-from dwcp_runtime.transport.wire.capabilities import NONE, Capability
-from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, UnsupportedByPeerError
+from dwcp_runtime.transport.wire.capabilities import Capability
+from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import NO_STORE_FLAGS, Outcome, StoreFlags
 from dwcp_runtime.transport.wire.limits import MAX_BUNDLED
 
@@ -30,6 +30,8 @@ SMALL_BUNDLE_BYTES: Final = 1 << 20
 """A bundle of up to this size is sent on the control connection, because opening a data connection would take
 longer than sending the bundle.
 """
+
+_NEEDS: Final = Capability.BUNDLES | Capability.TREES | Capability.LINKS | Capability.REUSE
 
 BundleItem = tuple[LocalEntry, bytes]
 """An entry to put in a bundle, and its content."""
@@ -57,14 +59,10 @@ class BundleSender:
     ) -> None:
         self.skipped: dict[SkippedEntry, None] = {}
         self.changes = ChangeLog()
-        self.supports_trees = True
-        """Whether the receiver supports TREES. Assumed until it turns out not to."""
-        self.supports_links = True
         self.touched: set[bytes] = set()
         """Directories whose modification time has changed because a member changed."""
         self.connections = ControlConnectionCache()
         """Holds the control connection between bundles. The caller closes it after the last bundle."""
-        self._supports_reuse = True
         self._request = request
         self._listing = listing
         self._dry_run = dry_run
@@ -87,8 +85,7 @@ class BundleSender:
     ) -> EntryOutcomes:
         """Send entries without their contents, and return the receiver's results.
 
-        `extra_flags` is sent only to a receiver that supports TREES. Changes to the first `context_count`
-        entries are not recorded.
+        Changes to the first `context_count` entries are not recorded.
         """
         return await self.send(
             [(each, b"") for each in files], extra_flags=extra_flags, context_count=context_count
@@ -103,98 +100,12 @@ class BundleSender:
         context_count: int = 0,
     ) -> EntryOutcomes:
         """Send one bundle, and return the receiver's results for its entries."""
-        if self.supports_trees:
-            if self._listing.archive:
-                extra_flags |= BundleFlags.EXTENDED
-            if self._dry_run:
-                extra_flags |= BundleFlags.DRY_RUN
-            try:
-                return await self._send_as(
-                    items,
-                    extra_flags,
-                    needs=Capability.TREES,
-                    carries_content=carries_content,
-                    context_count=context_count,
-                )
-            except UnsupportedByPeerError:
-                if self._dry_run or self._request.needs:
-                    raise
-            self.supports_trees = False
-            if BundleFlags.DRY_RUN in extra_flags:
-                return []
-        plain = [(local.with_entry(local.entry.without_tree_features()), content) for local, content in items]
-        return await self._send_as(plain, NO_FLAGS, needs=NONE, carries_content=carries_content)
-
-    async def preview(self, entries: Sequence[Entry]) -> dict[int, tuple[Outcome, bytes]] | None:
-        """Return the outcome and detail by index for entries that differ at the receiver.
-
-        Nothing is changed or recorded. Return None if the receiver does not support dry runs.
-        """
-        outcomes: dict[int, tuple[Outcome, bytes]] = {}
-        flags = BundleFlags.DRY_RUN | BundleFlags.REPORT_CHANGES
-        for first in range(0, len(entries), MAX_BUNDLED):
-            chunk = [(entry, b"") for entry in entries[first : first + MAX_BUNDLED]]
-            try:
-                results = await self._exchange(chunk, flags, needs=Capability.TREES, carries_content=False)
-            except UnsupportedByPeerError:
-                return None
-            outcomes |= {first + index: (outcome, detail) for index, outcome, detail in results}
-        return outcomes
-
-    async def look_up(self, names: Sequence[str]) -> dict[str, bytes]:
-        """Return the names that exist at the receiver, each with the `spelling.name_digest` of its entry.
-
-        A name gets `spelling.UNIDENTIFIED` or `spelling.REFUSED` instead if the receiver does not identify
-        its entry.
-        """
-        outcomes = await self.preview([spelling.lookup_entry(os.fsencode(name)) for name in names])
-        if outcomes is None:
-            return dict.fromkeys(names, spelling.REFUSED)
-        found: dict[str, bytes] = {}
-        for index, name in enumerate(names):
-            outcome, detail = outcomes.get(index, (None, b""))
-            if outcome is Outcome.SAME_SIZE:
-                found[name] = detail
-            elif outcome is Outcome.REFUSED and detail != removal.NOT_A_DIRECTORY.encode():
-                found[name] = spelling.REFUSED
-            elif (outcome, detail) != (Outcome.CHANGED, b"new"):
-                found[name] = spelling.UNIDENTIFIED
-        return found
-
-    async def link(self, files: Sequence[LocalEntry]) -> list[int]:
-        """Have the receiver create hard links to files that it already has.
-
-        Return the indices of the files whose content must be sent anyway.
-        """
-        if self.supports_trees and self.supports_links:
-            items = [
-                (
-                    each.with_entry(each.entry._replace(content=ContentMode.LINKED, link=each.hard_link_to)),
-                    b"",
-                )
-                for each in files
-            ]
-            try:
-                outcomes = await self._send_as(
-                    items, BundleFlags.EXTENDED, needs=Capability.LINKS, carries_content=False
-                )
-                return [index for index, outcome, _ in outcomes if outcome is Outcome.MISSING]
-            except UnsupportedByPeerError:
-                self.supports_links = False
-        self._listing.dropped_metadata[LINKS] += len(files)
-        return list(range(len(files)))
-
-    async def _send_as(
-        self,
-        items: Sequence[BundleItem],
-        flags: BundleFlags,
-        *,
-        needs: Capability,
-        carries_content: bool,
-        context_count: int = 0,
-    ) -> EntryOutcomes:
+        if self._listing.archive:
+            extra_flags |= BundleFlags.EXTENDED
+        if self._dry_run:
+            extra_flags |= BundleFlags.DRY_RUN
         entries = [(local.entry, content) for local, content in items]
-        outcomes = await self._exchange(entries, flags, needs=needs, carries_content=carries_content)
+        outcomes = await self._exchange(entries, extra_flags, carries_content=carries_content)
         for index, outcome, detail in outcomes:
             local = items[index][0]
             if outcome is Outcome.CHANGED and index >= context_count:
@@ -208,13 +119,48 @@ class BundleSender:
                 self.skip(local.path, "".join(c if c.isprintable() else "?" for c in text))
         return outcomes
 
+    async def preview(self, entries: Sequence[Entry]) -> dict[int, tuple[Outcome, bytes]]:
+        """Return the outcome and detail by index for entries that differ at the receiver.
+
+        Nothing is changed or recorded.
+        """
+        outcomes: dict[int, tuple[Outcome, bytes]] = {}
+        flags = BundleFlags.DRY_RUN | BundleFlags.REPORT_CHANGES
+        for first in range(0, len(entries), MAX_BUNDLED):
+            chunk = [(entry, b"") for entry in entries[first : first + MAX_BUNDLED]]
+            results = await self._exchange(chunk, flags, carries_content=False)
+            outcomes |= {first + index: (outcome, detail) for index, outcome, detail in results}
+        return outcomes
+
+    async def look_up(self, names: Sequence[str]) -> dict[str, bytes]:
+        """Return the names that exist at the receiver, each with the `spelling.name_digest` of its entry.
+
+        A name gets `spelling.UNIDENTIFIED` or `spelling.REFUSED` instead if the receiver does not identify
+        its entry.
+        """
+        outcomes = await self.preview([spelling.lookup_entry(os.fsencode(name)) for name in names])
+        found: dict[str, bytes] = {}
+        for index, name in enumerate(names):
+            outcome, detail = outcomes.get(index, (None, b""))
+            if outcome is Outcome.SAME_SIZE:
+                found[name] = detail
+            elif outcome is Outcome.REFUSED:
+                found[name] = spelling.REFUSED
+        return found
+
+    async def link(self, files: Sequence[LocalEntry]) -> list[int]:
+        """Have the receiver create hard links to files that it already has.
+
+        Return the indices of the files whose content must be sent anyway.
+        """
+        items = [
+            (each.with_entry(each.entry._replace(content=ContentMode.LINKED, link=each.hard_link_to)), b"")
+            for each in files
+        ]
+        return [index for index, outcome, _ in await self.send(items) if outcome is Outcome.MISSING]
+
     async def _exchange(
-        self,
-        entries: Sequence[tuple[Entry, bytes]],
-        flags: BundleFlags,
-        *,
-        needs: Capability,
-        carries_content: bool,
+        self, entries: Sequence[tuple[Entry, bytes]], flags: BundleFlags, *, carries_content: bool
     ) -> EntryOutcomes:
         """Send one bundle of entries and their contents, and return the receiver's results."""
         if self._listing.archive:
@@ -233,13 +179,12 @@ class BundleSender:
                 boundary=None,
                 name=f"{self._request.name} ({names_digest})",
                 is_bundle=True,
-                needs=needs | self._request.needs,
+                needs=_NEEDS | self._request.needs,
                 store_flags=NO_STORE_FLAGS,
                 connection_cache=self.connections,
-                use_control_connection=self._supports_reuse and size <= SMALL_BUNDLE_BYTES and not is_limited,
+                use_control_connection=size <= SMALL_BUNDLE_BYTES and not is_limited,
             )
             sender = await self.run(request, carries_content=carries_content)
-        self._supports_reuse &= sender.can_reuse_connection
         if sender.error is not None:
             raise sender.error
         if any(index >= len(entries) for index, _, _ in sender.outcomes):

@@ -1,17 +1,13 @@
-"""Bundles share one control connection if the receiver supports that."""
-
-import pytest
+"""Bundles share one control connection."""
 
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.receive import connection_reuse
 from dwcp_runtime.transport.send.bundle_sender import SMALL_BUNDLE_BYTES, BundleSender
 from dwcp_runtime.transport.send.multi_file_sender import MultiFileSender
 from dwcp_runtime.transport.send.request import SendRequest
-from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
+from dwcp_runtime.transport.wire.capabilities import Offer
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from tests.fakes.transfer_ends import image, receiving
-
-WITHOUT_REUSE = Offer(capabilities=ALL & ~Capability.REUSE)
 
 
 async def count_connections(tmp_path, *, size=100, receiver_offer=None, **options):
@@ -45,11 +41,6 @@ async def test_large_bundle_uses_a_data_connection(tmp_path):
 
 async def test_rate_limited_bundles_use_data_connections(tmp_path):
     assert await count_connections(tmp_path, rate_limit=10**9) == 3
-
-
-@pytest.mark.parametrize("older_peer", ["receiver_offer", "offer"])
-async def test_peer_without_reuse_gets_two_connections_per_bundle(tmp_path, older_peer):
-    assert await count_connections(tmp_path, **{older_peer: WITHOUT_REUSE}) == 4
 
 
 async def test_reused_connection_respects_the_receivers_block_size(tmp_path):

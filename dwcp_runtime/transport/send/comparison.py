@@ -89,8 +89,6 @@ class Comparison:
             outcomes = await self._bundles.query(
                 [listing.directory_query(each) for each in chunk], BundleFlags.DRY_RUN
             )
-            if not self._bundles.supports_trees:
-                return []
             for directory in chunk:
                 directory.is_unchanged, directory.changed_members = True, ()
             for index, outcome, remote_digest in outcomes:
@@ -267,7 +265,6 @@ class Comparison:
         intact = await self._find_intact(members)
         collisions: list[Collision] = []
         for group in groups:
-            # If no entry in the group is intact, the receiver is an older version that did not compare them.
             kept = next((each for each in group if intact.get(each.entry.name)), None)
             # Identical files and merged directories are intact, so only a lookup shows that they collide.
             owners: dict[tuple[bytes, bytes], LocalEntry] = {}
@@ -284,9 +281,9 @@ class Comparison:
         """Return for each name whether the receiver has the entry as it was sent, or None if unknown."""
         others = [each.entry for each in entries if not each.entry.is_file]
         intact: dict[bytes, bool | None] = {}
-        if (outcomes := await self._bundles.preview(others)) is not None:
-            for index, entry in enumerate(others):
-                intact[entry.name] = outcomes.get(index) in (None, (Outcome.CHANGED, b"attributes"))
+        outcomes = await self._bundles.preview(others)
+        for index, entry in enumerate(others):
+            intact[entry.name] = outcomes.get(index) in (None, (Outcome.CHANGED, b"attributes"))
         files = [each for each in entries if each.entry.is_file]
         for first in range(0, len(files), MAX_BUNDLED):
             chunk = files[first : first + MAX_BUNDLED]

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import os
 import stat
-from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -143,23 +142,6 @@ class Batch:
         return self._count >= BATCH_ENTRIES
 
 
-CAPABILITIES: Final = "capabilities"
-ACLS: Final = "access control lists"
-OTHER_ATTRIBUTES: Final = "extended attributes"
-LINKS: Final = "hard links"
-
-_KINDS: Final = {
-    "security.capability": CAPABILITIES,
-    "system.posix_acl_access": ACLS,
-    "system.posix_acl_default": ACLS,
-}
-
-
-def attribute_kinds(extended: bytes) -> set[str]:
-    """Return the kinds of extended attributes in `extended`, to report what an older receiver rejects."""
-    return {_KINDS.get(name, OTHER_ATTRIBUTES) for name, _ in extended_attributes.unpack(extended)}
-
-
 _UNSUPPORTED_TYPE: Final = "not a regular file, a directory, or a symlink to either"
 
 
@@ -182,8 +164,6 @@ class Listing:
     boundary: Boundary | None = None
     """Symlinks in a directory are followed only if their targets are within this boundary."""
     skipped: list[SkippedEntry] = field(default_factory=list)
-    dropped_metadata: Counter[str] = field(default_factory=Counter)
-    """For each kind of metadata that could not be preserved, the number of entries that have it."""
     files: int = 0
     size: int = 0
     is_empty: bool = True
@@ -319,16 +299,6 @@ class Listing:
                 self._skip(member.path, error)
             except PathRefusedError as error:
                 self.skipped.append(SkippedEntry(path=member.path, reason=str(error)))
-
-    def record_dropped_attributes(self, batch: Batch) -> None:
-        """Count the extended attributes in a batch as dropped, because the receiver does not accept them."""
-        for local in batch.top_level:
-            self.dropped_metadata.update(attribute_kinds(local.entry.extended))
-        for directory in batch.directories:
-            if directory.parent is None:
-                self.dropped_metadata.update(attribute_kinds(directory.extended))
-            for _, _, extended in directory.members:
-                self.dropped_metadata.update(attribute_kinds(extended))
 
     def expand(self, batch: Batch) -> list[LocalEntry]:
         """Return the entries that may differ at the receiver, plus all large files.

@@ -2,26 +2,7 @@ import pytest
 
 from dwcp_runtime.transport import extended_attributes
 from dwcp_runtime.transport.send import listing
-from dwcp_runtime.transport.send.listing import (
-    ACLS,
-    CAPABILITIES,
-    OTHER_ATTRIBUTES,
-    Listing,
-    SourcePath,
-    attribute_kinds,
-)
-
-
-@pytest.mark.parametrize(
-    ("names", "kinds"),
-    [
-        ([], set()),
-        (["user.one", "user.two"], {OTHER_ATTRIBUTES}),
-        (["security.capability", "system.posix_acl_access"], {CAPABILITIES, ACLS}),
-    ],
-)
-def test_extended_attributes_are_classified_by_kind(names, kinds):
-    assert attribute_kinds(extended_attributes.pack([(name, b"1") for name in names])) == kinds
+from dwcp_runtime.transport.send.listing import Listing, SourcePath
 
 
 def test_system_managed_attributes_are_not_transferred():

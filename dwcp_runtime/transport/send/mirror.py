@@ -57,7 +57,7 @@ class MirrorPlanner:
             return RemovalPlan()
         queried = [*sorted(self._source_parents.difference(sent)), *sent]
         self._source_parents = set()
-        listed = (await self._query_client.query("list", queried, spellings=True)).entries
+        listed = (await self._query_client.query("list", queried)).entries
         remote = removal.group_by_directory(removal.only_members(listed, queried))
         local = await asyncio.to_thread(self._source_names.in_each, remote.keys() & set(queried))
         matches = await self._match_spellings(sent, remote, local)

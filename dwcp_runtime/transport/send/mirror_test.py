@@ -7,12 +7,9 @@ from contextlib import ExitStack
 
 import pytest
 
-from dwcp_runtime.transport import spelling
 from dwcp_runtime.transport.bundle import LARGE_BYTES
 from dwcp_runtime.transport.progress import State
-from dwcp_runtime.transport.query.client import QueryClient, QueryResult
 from dwcp_runtime.transport.query.server import QueryServer
-from dwcp_runtime.transport.removal import digest
 from dwcp_runtime.transport.send import listing
 from dwcp_runtime.transport.send.changes import Change
 from dwcp_runtime.transport.send.filters import Filters, parse_rules
@@ -51,14 +48,6 @@ def store(request, tmp_path):
 def source(tmp_path):
     (tmp_path / "here").mkdir()
     return tmp_path / "here"
-
-
-@pytest.fixture(params=["current", "3.6.0"])
-def receiver_version(request, monkeypatch):
-    """Run a test also with a receiver that takes a lookup for an ordinary directory."""
-    if request.param == "3.6.0":
-        monkeypatch.setattr(spelling, "is_lookup", lambda entry: False)
-    return request.param
 
 
 def write(top, files):
@@ -105,9 +94,7 @@ def removed(sender):
     ],
     indirect=["store"],
 )
-async def test_respelled_entries_are_kept_and_not_counted_as_removals(
-    store, ends, source, receiver_version, old, new
-):
+async def test_respelled_entries_are_kept_and_not_counted_as_removals(store, ends, source, old, new):
     write(source, {f"{old}/a": "a", f"{old}/gone": "gone", f"1{old}": "same", f"2{old}": "old"})
     await mirror(ends, source)
     shutil.rmtree(source)
@@ -121,9 +108,7 @@ async def test_respelled_entries_are_kept_and_not_counted_as_removals(
 
 
 @pytest.mark.parametrize("store", ["exact"], indirect=True)
-async def test_old_spelling_is_removed_where_case_matters_even_if_hard_linked(
-    store, ends, source, receiver_version
-):
+async def test_old_spelling_is_removed_where_case_matters_even_if_hard_linked(store, ends, source):
     write(source, {"Docs/a": "a", "File": "file", NFD: "accent"})
     (source / "Link").symlink_to("missing")
     await mirror(ends, source, archive=True)
@@ -135,9 +120,7 @@ async def test_old_spelling_is_removed_where_case_matters_even_if_hard_linked(
 
 
 @pytest.mark.parametrize("store", [on_fuse("case"), on_fuse("subdirectory")], indirect=True)
-async def test_respelled_links_are_kept_and_other_hard_links_are_removed(
-    store, ends, source, receiver_version
-):
+async def test_respelled_links_are_kept_and_other_hard_links_are_removed(store, ends, source):
     write(source, {"File": "file"})
     os.link(source / "File", source / "twin")
     (source / "Dangling").symlink_to("missing")
@@ -152,7 +135,7 @@ async def test_respelled_links_are_kept_and_other_hard_links_are_removed(
 
 
 @pytest.mark.parametrize("store", [on_exfat(), on_fuse("case")], indirect=True)
-async def test_respelled_entry_of_another_type_is_replaced(store, ends, source, receiver_version):
+async def test_respelled_entry_of_another_type_is_replaced(store, ends, source):
     write(source, {"A/x": "x", "B": "b"})
     await mirror(ends, source)
     shutil.rmtree(source)
@@ -163,26 +146,17 @@ async def test_respelled_entry_of_another_type_is_replaced(store, ends, source, 
 
 
 @pytest.mark.parametrize("store", [on_fuse("dots")], indirect=True)
-async def test_entry_is_kept_under_a_rule_that_only_the_file_system_knows(
-    store, ends, source, receiver_version
-):
+async def test_entry_is_kept_under_a_rule_that_only_the_file_system_knows(store, ends, source):
     write(source, {"notes": "notes", "gone": "gone"})
     await mirror(ends, source)
     (source / "notes").rename(source / "notes.")
     (source / "gone").unlink()
     sender = await mirror(ends, source)
-    if receiver_version == "current":
-        assert (contents(store), sender.skipped) == (["notes"], [])
-    else:
-        assert contents(store) == ["gone", "notes"]
-        assert all("cannot tell whether notes." in each.reason for each in sender.skipped)
-        assert [each.path for each in sender.skipped] == ["there/gone", "there/notes"]
+    assert (contents(store), sender.skipped) == (["notes"], [])
 
 
 @pytest.mark.parametrize("store", ["exact"], indirect=True)
-async def test_name_that_the_receiver_refuses_does_not_prevent_removals(
-    store, ends, source, receiver_version
-):
+async def test_name_that_the_receiver_refuses_does_not_prevent_removals(store, ends, source):
     write(source, {"a": "a", ".dwcp/b": "b"})
     write(ends.directory, {"gone": "gone"})
     assert removed(await mirror(ends, (f"{source}/", ""))) == ["gone"]
@@ -226,15 +200,13 @@ async def test_old_spelling_is_removed_if_only_the_source_ignores_case(store, tm
 
 @pytest.mark.parametrize("store", [on_exfat(), on_fuse("case")], indirect=True)
 @pytest.mark.parametrize("as_sources", [False, True])
-async def test_colliding_directories_do_not_remove_each_others_files(
-    store, ends, source, receiver_version, as_sources
-):
+async def test_colliding_directories_do_not_remove_each_others_files(store, ends, source, as_sources):
     write(source, {"Docs/a": "a", "docs/b": "b"})
     sources = [(str(source / name), f"there/{name}") for name in ("Docs", "docs")] if as_sources else [source]
     first = await mirror(ends, *sources)
     second = await mirror(ends, *sources)
     assert contents(store) == ["a", "b"]
-    for sender in (first, second) if receiver_version == "current" else (second,):
+    for sender in (first, second):
         (skipped,) = sender.skipped
         assert skipped.path.endswith("docs")
         assert "the name collides with another file" in skipped.reason
@@ -246,7 +218,7 @@ async def test_colliding_directories_do_not_remove_each_others_files(
     "kinds", [("file", "file"), ("link", "link"), ("link", "large"), ("link", "file"), ("file", "directory")]
 )
 async def test_entry_that_replaces_another_is_reported_without_delete(
-    store, ends, source, receiver_version, kinds, batch_entries, monkeypatch
+    store, ends, source, kinds, batch_entries, monkeypatch
 ):
     monkeypatch.setattr(listing, "BATCH_ENTRIES", batch_entries)
     for name, kind in zip("Aa", kinds, strict=True):
@@ -267,39 +239,8 @@ async def test_identical_files_are_reported_only_if_they_share_an_entry(store, e
     assert len(sender.skipped) + len(contents(store)) == 2
 
 
-async def mirror_like_3_6_0(ends, source, removals):
-    """List `there`, send its files, and request `removals`, which maps each name to its digest."""
-    client, result = QueryClient(dial=ends.dial, peer="test"), QueryResult()
-    ends.receiver.on_ask = QueryServer(ends.directory).serve
-    await client.query("list", ["there"])
-    await mirror(ends, source, max_deletes=None)
-    await client._send_query({"remove": [*removals], "deep": True, "only": [*removals.values()]}, result)
-    return dict(result.refused)
-
-
-@pytest.mark.parametrize("store", [on_exfat(), on_fuse("case"), on_fuse("subdirectory")], indirect=True)
-async def test_receiver_refuses_to_remove_what_it_confirmed_to_an_older_sender(store, ends, source):
-    write(source, {"docs/a": "a", "file": "file"})
-    write(store, {"Docs/a": "a", "File": "file", "gone": "gone"})
-    removals = {"there/Docs": digest(["a"]), "there/File": None, "there/gone": None}
-    refused = await mirror_like_3_6_0(ends, source, removals)
-    assert list(refused) == ["there/Docs", "there/File"]
-    assert "stores docs under another spelling" in refused["there/Docs"]
-    assert contents(store) == ["a", "file"]
-
-    (source / "docs/a").unlink()
-    assert (await mirror(ends, source)).skipped == []
-    assert contents(store) == ["file"]
-
-    (source / "file").unlink()
-    assert await mirror_like_3_6_0(ends, source, {"there/File": None}) == {}
-    assert contents(store) == []
-
-
 @pytest.mark.parametrize("store", ["exact", on_exfat(), on_fuse("case")], indirect=True)
-async def test_entry_is_kept_if_a_pattern_excludes_only_the_new_spelling(
-    request, store, ends, source, receiver_version
-):
+async def test_entry_is_kept_if_a_pattern_excludes_only_the_new_spelling(request, store, ends, source):
     write(source, {"keep.log": "new log", "cache/c": "new cache", "docs/a.log": "new a", "docs/b": "b"})
     write(store, {"Keep.LOG": "log", "Cache/c": "cache", "Docs/A.LOG": "a", "gone": "gone"})
     sender = await mirror(ends, source, exclude=["*.log", "cache"])
@@ -308,7 +249,7 @@ async def test_entry_is_kept_if_a_pattern_excludes_only_the_new_spelling(
 
 
 @ignoring_case
-async def test_excluded_name_does_not_collide_with_a_respelled_one(store, ends, source, receiver_version):
+async def test_excluded_name_does_not_collide_with_a_respelled_one(store, ends, source):
     write(source, {"AB": "excluded", "ab": "sent"})
     write(store, {"Ab": "old"})
     assert (await mirror(ends, source, exclude=["AB"])).skipped == []

@@ -47,12 +47,7 @@ from dwcp_runtime.transport.send.listing import (
 from dwcp_runtime.transport.send.mirror import MirrorPlanner
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.spelling import colliding_names, collision_reason
-from dwcp_runtime.transport.wire.errors import (
-    BundlesUnsupportedError,
-    DwcpError,
-    ErrorCode,
-    UnsupportedByPeerError,
-)
+from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.transport.wire.limits import MAX_BUNDLED
 
@@ -68,8 +63,6 @@ _PER_FILE_ERRORS: Final = frozenset(
     {ErrorCode.SOURCE_CHANGED, ErrorCode.BAD_NAME, ErrorCode.LIMIT, ErrorCode.IO, ErrorCode.ROOT_MISMATCH}
 )
 """Errors that affect only one file. The other files are still sent."""
-
-_OLD_RECEIVER: Final = "the receiver runs an older version that accepts only regular files"
 
 
 class MultiFileSender:
@@ -146,8 +139,6 @@ class MultiFileSender:
         """Names that belong in `_colliding`. A directory's own entry may come in a later batch."""
         self._deleted: list[int] = []
         """The sizes of the listed files that were deleted before they could be read."""
-        self._one_by_one = False
-        """Whether files are sent separately because the receiver does not support bundles."""
 
     @property
     def error(self) -> DwcpError | None:
@@ -171,11 +162,6 @@ class MultiFileSender:
     def changes(self) -> Iterable[tuple[str, Change]]:
         """The changes at the receiver, by their names at the receiver."""
         return self._bundles.changes
-
-    @property
-    def dropped_metadata(self) -> dict[str, int]:
-        """For each kind of metadata that could not be preserved, the number of files that have it."""
-        return dict(sorted(self._listing.dropped_metadata.items()))
 
     @property
     def skipped(self) -> list[SkippedEntry]:
@@ -241,11 +227,7 @@ class MultiFileSender:
         joined, changed = Batch(), list[LocalDirectory]()
         while batch is not None:
             self._progress.size = self._listing.size
-            if not self._one_by_one:
-                try:
-                    changed += await self._comparison.compare_directories(batch)
-                except BundlesUnsupportedError:
-                    self._one_by_one = True
+            changed += await self._comparison.compare_directories(batch)
             joined.merge(batch)
             batch = None if joined.is_full else await prefetcher.next(merge_ready=True)
         await self._comparison.compare_members(changed)
@@ -260,15 +242,7 @@ class MultiFileSender:
             return await asyncio.to_thread(work, *args)
 
     async def _send_batch(self, batch: Batch) -> None:
-        if not self._one_by_one:
-            try:
-                await self._send_changes(batch)
-            except BundlesUnsupportedError:
-                self._one_by_one = True
-        if self._one_by_one:
-            await self._send_one_by_one(batch)
-        elif self._listing.archive and not self._bundles.supports_trees:
-            self._listing.record_dropped_attributes(batch)
+        await self._send_changes(batch)
         for directory in batch.directories:
             # Free the members. The directory itself is still referenced as a parent.
             directory.members = []
@@ -349,7 +323,7 @@ class MultiFileSender:
         local = directory.local_entry
         if local is None or not self._listing.archive or directory.name in self._mirrored:
             return None
-        is_touched = local.entry.name in self._bundles.touched or not self._bundles.supports_trees
+        is_touched = local.entry.name in self._bundles.touched
         self._bundles.touched.discard(local.entry.name)
         return local if is_touched or local.entry.mode & 0o700 != 0o700 else None
 
@@ -555,27 +529,6 @@ class MultiFileSender:
         if not is_printable:
             return entry._replace(content=ContentMode.PRESENT, link=os.fsencode(name))
         return entry._replace(content=ContentMode.PRESENT) if self._listing.archive else None
-
-    async def _send_one_by_one(self, batch: Batch) -> None:
-        """Send a batch to a receiver that does not support bundles."""
-        if self._listing.archive:
-            self._bundles.skip("--archive", f"{_OLD_RECEIVER}, without their timestamps and owners")
-        if self._dry_run or self._max_deletes is not None:
-            raise UnsupportedByPeerError(
-                ErrorCode.VERSION,
-                f"{_OLD_RECEIVER} and supports neither --dry-run nor --delete; upgrade NovaCron there",
-            )
-        everything = self._listing.expand(batch)
-        for local in everything:
-            has_members = local.entry.is_directory and local.directory and local.directory.members
-            if not local.entry.is_file and not has_members:
-                self._bundles.skip(local.path, _OLD_RECEIVER)
-        for local in await self._send_separately([each for each in everything if each.entry.is_file]):
-            if local.entry.link:
-                self._bundles.skip(
-                    local.path,
-                    f"{_OLD_RECEIVER}; the file was stored there as {os.fsdecode(local.entry.link)}",
-                )
 
     def progress(self) -> Progress:
         combined = self._progress.snapshot(self._lifetime.elapsed)

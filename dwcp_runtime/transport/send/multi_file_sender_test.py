@@ -18,7 +18,7 @@ from dwcp_runtime.transport.send.file_content import read_small_file
 from dwcp_runtime.transport.send.listing import Listing
 from dwcp_runtime.transport.send.multi_file_sender import MultiFileSender
 from dwcp_runtime.transport.send.request import SendRequest
-from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
+from dwcp_runtime.transport.wire.capabilities import SINGLE_FILE, Offer
 from dwcp_runtime.transport.wire.errors import ErrorCode
 from tests.fakes.transfer_ends import image, random_bytes, receiving
 from tests.harness.wait import until
@@ -101,20 +101,14 @@ async def test_change_with_same_size_and_mtime_is_detected_in_large_files_or_wit
     }
 
 
-@pytest.mark.parametrize("reports_roots", [True, False])
-async def test_identical_large_file_is_compared_and_not_rewritten(
-    tmp_path, source_tree, monkeypatch, reports_roots
-):
+async def test_identical_large_file_is_compared_and_not_rewritten(tmp_path, source_tree):
     target_dir = tmp_path / "there/there"
     shutil.copytree(source_tree, target_dir)
-    if not reports_roots:
-        # Simulate an older receiver, which gets the file again.
-        monkeypatch.setattr(unpack, "file_root", lambda file, **options: None)
     async with receiving(tmp_path / "there") as ends:
         before = (target_dir / "b.img").stat().st_ino
         again = await send_tree(ends, source_tree, archive=True)
         assert contents(target_dir) == contents(source_tree)
-        assert ((target_dir / "b.img").stat().st_ino == before) == reports_roots
+        assert (target_dir / "b.img").stat().st_ino == before
         assert again.skipped == []
 
 
@@ -219,16 +213,10 @@ async def test_bundle_target_directory_is_not_read_as_a_disk_image(tmp_path, sou
     assert [line.dwcp_fields for line in caplog.records] == []
 
 
-@pytest.mark.slow
-async def test_receiver_without_bundle_support_gets_files_one_by_one(tmp_path, source_tree):
-    older = Offer(capabilities=ALL & ~Capability.BUNDLES)
-    for number in range(3, 20):
-        (source_tree / "a" / f"{number}.txt").unlink()
-    async with receiving(tmp_path / "there", offer=older) as ends:
-        sender = await send_tree(ends, source_tree)
-        assert [skipped.path for skipped in sender.skipped] == [str(source_tree / "a/empty")]
-        (source_tree / "a/empty").rmdir()
-        assert contents(tmp_path / "there/there") == contents(source_tree)
+async def test_receiver_that_lacks_a_needed_capability_gets_nothing(tmp_path, source_tree):
+    async with receiving(tmp_path / "there", offer=Offer(capabilities=SINGLE_FILE)) as ends:
+        result = await make_sender(ends, source_tree, archive=True).run()
+        assert (result.code, "BUNDLES" in result.error, ends.received_files()) == ("version", True, {})
 
 
 async def test_constantly_changing_file_is_reported_but_a_deleted_one_is_not(

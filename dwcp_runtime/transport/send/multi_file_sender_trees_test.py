@@ -21,10 +21,7 @@ from dwcp_runtime.transport.send.file_source import FileSource
 from dwcp_runtime.transport.send.filters import Filters, parse_rules
 from dwcp_runtime.transport.send.multi_file_sender import MultiFileSender
 from dwcp_runtime.transport.send.request import SendRequest
-from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from tests.fakes.transfer_ends import image, receiving
-
-OFFER_WITHOUT_TREES = Offer(capabilities=ALL & ~Capability.TREES)
 
 
 @pytest.fixture
@@ -136,20 +133,15 @@ async def test_excluded_files_are_not_sent(tmp_path, ends, source_tree):
 
 
 @pytest.mark.slow
-async def test_extended_attributes_are_preserved_or_reported_as_dropped_by_old_receiver(
-    tmp_path, source_tree
-):
+async def test_extended_attributes_are_preserved(tmp_path, source_tree):
     os.setxattr(source_tree / "a/in/1", "user.note", b"mine")
     async with receiving(tmp_path / "there") as ends:
-        assert (await send_tree(ends, source_tree)).dropped_metadata == {}
+        await send_tree(ends, source_tree)
         os.setxattr(source_tree / "b", "user.note", b"later")
         await send_tree(ends, source_tree)
         target_dir = tmp_path / "there/there"
         assert os.getxattr(target_dir / "a/in/1", "user.note") == b"mine"
         assert os.getxattr(target_dir / "b", "user.note") == b"later"
-    async with receiving(tmp_path / "older", offer=OFFER_WITHOUT_TREES) as ends:
-        assert (await send_tree(ends, source_tree)).dropped_metadata == {"extended attributes": 2}
-        assert tree_state(tmp_path / "older/there") == tree_state(source_tree)
 
 
 def acl(*, user):
@@ -362,13 +354,6 @@ async def test_hard_links_are_preserved_and_snapshots_send_no_content(tmp_path, 
     os.utime(target_dir / "1/small", ns=(0, 0))
     await send_tree(ends, source_dir)
     assert tree_state(target_dir) == tree_state(source_dir)
-
-
-async def test_receiver_without_hard_link_support_gets_separate_files(tmp_path, source_tree):
-    (source_tree / "c/linked").hardlink_to(source_tree / "a/in/1")
-    async with receiving(tmp_path / "there", offer=Offer(capabilities=ALL & ~Capability.LINKS)) as ends:
-        assert (await send_tree(ends, source_tree)).dropped_metadata == {"hard links": 1}
-        assert tree_state(tmp_path / "there/there") == tree_state(source_tree)
 
 
 async def test_large_file_that_cannot_be_stored_is_skipped_and_others_arrive(

@@ -91,7 +91,7 @@ class SendRequest:
     """
     use_control_connection: bool = False
     """Send the blocks on the control connection, because they are too few for a data connection. Used for the
-    parts of recovery points, and for bundles if the receiver supports REUSE.
+    parts of recovery points, and for small bundles.
     """
     needs: Capability = NONE
     """Capabilities that the receiver must have, or nothing is sent. Checking them costs a round trip."""

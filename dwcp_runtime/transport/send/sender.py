@@ -92,11 +92,6 @@ class Sender:
         """The receiver's results for the entries of a bundle."""
         return self._session.outcomes if self._session else []
 
-    @property
-    def can_reuse_connection(self) -> bool:
-        """False if the receiver turned out to need new connections for every bundle."""
-        return self._session is None or self._session.can_reuse_connection
-
     async def run(self) -> Progress:
         """Send the file and return the final progress, which gives the outcome.
 

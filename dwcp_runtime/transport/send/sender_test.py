@@ -21,7 +21,7 @@ from dwcp_runtime.transport.receive.streams import WORKING_BUFFERS
 from dwcp_runtime.transport.send.conftest import start_transfer, succeeded
 from dwcp_runtime.transport.send.file_source import FileSource
 from dwcp_runtime.transport.send.stream_supervisor import TICK_SECONDS
-from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
+from dwcp_runtime.transport.wire.capabilities import ALL, SINGLE_FILE, Capability, Offer
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from tests.fakes.transfer_ends import image, random_bytes, receiving
@@ -126,7 +126,7 @@ def mixed_content():
     )
 
 
-WITHOUT = [Capability(0), *Capability, ALL]
+WITHOUT = [Capability(0), *(SINGLE_FILE & ~Capability.STALLS), ALL & ~Capability.STALLS]
 
 
 @pytest.mark.slow

@@ -36,12 +36,7 @@ from dwcp_runtime.transport.send.steering import SendSteering
 from dwcp_runtime.transport.send.stream_supervisor import StreamSupervisor
 from dwcp_runtime.transport.wire import frames
 from dwcp_runtime.transport.wire.capabilities import Agreement, Capability
-from dwcp_runtime.transport.wire.errors import (
-    BundlesUnsupportedError,
-    DwcpError,
-    ErrorCode,
-    UnsupportedByPeerError,
-)
+from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_codec import encode, encode_block_prefix
 from dwcp_runtime.transport.wire.frames import Open, Opened, Outcome, Review
 from dwcp_runtime.transport.wire.runs import merge_runs
@@ -99,8 +94,6 @@ class SendSession:
         """Set when the receiver has published the file."""
         self.outcomes: list[tuple[int, Outcome, bytes]] = []
         """The receiver's results for the entries of a bundle."""
-        self.can_reuse_connection = True
-        """False if the receiver accepts neither blocks nor another transfer on this control connection."""
         self._request = request
         self._source = source
         self._file = file
@@ -184,7 +177,7 @@ class SendSession:
                 except ExceptionGroup as group:
                     raise first_error(group) from None
                 cache = self._request.connection_cache
-                if cache is not None and self.can_reuse_connection and cache.put(connection):
+                if cache is not None and cache.put(connection):
                     self._channel = None
                 else:
                     await connection.channel.close_gracefully()
@@ -212,13 +205,10 @@ class SendSession:
         channel = self._channel = await self._dial(SocketOptions())
         self._steering.on_connected(channel.sock)
         opening = self._open_frame()
-        # Send OPEN early only if every receiver understands it. Otherwise check the capabilities first.
-        early_open = None if self._request.is_bundle or self._request.needs else opening
+        # Send OPEN early only if every receiver accepts it. Otherwise check the capabilities first.
+        early_open = None if self._request.needs else opening
         agreement = await negotiate(channel, self._request.offer, initiator=True, first=early_open)
-        if early_open is None and Capability.BUNDLES not in agreement.capabilities:
-            raise BundlesUnsupportedError(self._request.peer)
         self._check_agreement(agreement)
-        self.can_reuse_connection = not self._request.is_bundle or Capability.REUSE in agreement.capabilities
         connection = self._connection = ControlConnection(channel, agreement, name=self._request.peer)
         if early_open is None:
             await self._open(connection)
@@ -226,11 +216,10 @@ class SendSession:
 
     def _check_agreement(self, agreement: Agreement) -> None:
         """Raise an error if the receiver lacks a required capability or needs smaller blocks."""
-        if self._request.needs not in agreement.capabilities:
-            raise UnsupportedByPeerError(
+        if missing := self._request.needs & ~agreement.capabilities:
+            raise DwcpError(
                 ErrorCode.VERSION,
-                f"{self._request.peer} runs an older version that does not support this operation; upgrade "
-                "it",
+                f"{self._request.peer} lacks the capabilities that this transfer needs: {missing.name}",
             )
         if agreement.max_block < self._file.block_size:
             # If OPEN was sent before the limit was known, the receiver has rejected it.
@@ -296,7 +285,7 @@ class SendSession:
         trace_context = traces.context()
         if trace_context is not None and Capability.TRACE in connection.agreement.capabilities:
             await connection.send(frames.Trace(context=trace_context))
-        if self._version is not None and Capability.ORIGIN in connection.agreement.capabilities:
+        if self._version is not None:
             origin = Origin(version=self._version, replaces=self._request.replaces)
             await connection.send(frames.Origin(body=origin.to_json()))
         feed = self._feed = self._create_feed(connection, opened)
@@ -315,7 +304,7 @@ class SendSession:
                 start(self._read_pipe(self._source, feed))
             if self._known_pages is not None:
                 start(self._known_pages.run())
-            if self._request.use_control_connection and self.can_reuse_connection:
+            if self._request.use_control_connection:
                 start(self._send_on_control_connection(connection, feed))
             else:
                 start(self.streams.run(connection, opened, feed, start))

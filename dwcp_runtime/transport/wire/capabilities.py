@@ -57,7 +57,7 @@ class Capability(IntFlag):
     REUSE = 524288
     """Bundles may follow each other on one control connection, which may also carry their blocks."""
     STALLS = 1048576
-    """The receiver reports that its volume hangs."""
+    """The receiver reports that its volume hangs. A peer that does not offer this is refused."""
 
 
 SINGLE_FILE: Final = (

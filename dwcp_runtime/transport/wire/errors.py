@@ -1,7 +1,6 @@
 """DWCP error codes and exceptions.
 
-`DwcpError` covers both local failures and those that the peer reports. Subclasses exist only where a caller
-can fall back to another method.
+`DwcpError` covers both local failures and those that the peer reports.
 """
 
 from __future__ import annotations
@@ -97,14 +96,3 @@ class DwcpError(Exception):
 
     def __str__(self) -> str:
         return f"{self.code.label}: {self.display_message}"
-
-
-class UnsupportedByPeerError(DwcpError):
-    """The receiver runs an older version that lacks a required capability."""
-
-
-class BundlesUnsupportedError(DwcpError):
-    """The receiver runs an older version that accepts only one file at a time."""
-
-    def __init__(self, peer: str) -> None:
-        super().__init__(ErrorCode.VERSION, f"{peer} accepts only one file at a time; upgrade it")

@@ -127,6 +127,14 @@ class Handshake:
             max_block=frame.max_block,
             max_streams=frame.max_streams,
         )
+        # Every connection of 3.7.0 and later offers STALLS. Earlier peers would lose attributes, retention
+        # settings and respelled files. Both sides show this message.
+        if Capability.STALLS not in peer.capabilities:
+            raise DwcpError(
+                ErrorCode.VERSION,
+                "the two sides cannot work together, because one runs a NovaCron release before 3.7; run "
+                "`dwcp --version` on both, and upgrade that one",
+            )
         self.agreement = agree(self._offer, peer)
 
     def _fail(self, error: DwcpError) -> None:

@@ -11,7 +11,7 @@ from dwcp_runtime.transport.wire.handshake import Handshake, error_without_hands
 
 offers = st.builds(
     Offer,
-    capabilities=st.integers(0, 2**64 - 1).map(Capability),
+    capabilities=st.integers(0, 2**64 - 1).map(lambda bits: Capability(bits) | Capability.STALLS),
     max_block=st.integers(16, 23).map(lambda power: 2**power),
     max_streams=st.integers(1, 512),
     agent=st.text("abc/.123", max_size=64),
@@ -115,7 +115,7 @@ def test_arbitrary_bytes_produce_an_agreement_or_a_dwcp_error(initiator, data, c
 @given(st.data())
 def test_truncated_handshake_raises_retryable_closed(data):
     side = Handshake(initiator=False, offer=Offer())
-    complete = preamble.LOCAL_PREAMBLE + encode(Hello(capabilities=0, max_block=65536, max_streams=1))
+    complete = preamble.LOCAL_PREAMBLE + encode(Hello(capabilities=ALL, max_block=65536, max_streams=1))
     receive(side, complete[: data.draw(st.integers(0, len(complete) - 1))])
     error = raised(side.eof)
     assert (error.code, error.retryable) == (ErrorCode.CLOSED, True)
@@ -123,7 +123,7 @@ def test_truncated_handshake_raises_retryable_closed(data):
 
 def test_handshake_never_consumes_bytes_after_hello():
     side = Handshake(initiator=False, offer=Offer())
-    data = preamble.LOCAL_PREAMBLE + encode(Hello(capabilities=0, max_block=65536, max_streams=1))
+    data = preamble.LOCAL_PREAMBLE + encode(Hello(capabilities=ALL, max_block=65536, max_streams=1))
     assert receive(side, data + b"and more") == len(data)
     with pytest.raises(RuntimeError, match="complete"):
         side.get_buffer()
@@ -159,7 +159,7 @@ def test_invalid_preamble_is_malformed(data, expected_text):
     [
         (encode(Ping(nonce=1)), ErrorCode.MALFORMED),
         (b"\x01\x00\x00\x00\xff\xff\xff\xff" + bytes(8), ErrorCode.OVERSIZED),
-        (encode(Hello(capabilities=0, max_block=65536, max_streams=1))[:-1] + b"\x02", ErrorCode.CORRUPT),
+        (encode(Hello(capabilities=ALL, max_block=65536, max_streams=1))[:-1] + b"\x02", ErrorCode.CORRUPT),
     ],
 )
 def test_invalid_hello_raises_the_same_error_on_both_sides(data, code):
@@ -184,6 +184,15 @@ def test_refused_peer_receives_the_error_instead_of_hello():
 
 def test_unknown_capabilities_and_higher_limits_of_a_newer_peer_are_ignored():
     side = Handshake(initiator=False, offer=Offer())
-    hello = Hello(capabilities=2**63 + 1, max_block=2**26, max_streams=60000)
+    hello = Hello(capabilities=2**63 + Capability.STALLS.value, max_block=2**26, max_streams=60000)
     receive(side, b"DWCP\1\x09\0\0" + encode(hello))
-    assert side.agreement == Agreement(capabilities=Capability.ZSTD, max_block=2**23, max_streams=512)
+    assert side.agreement == Agreement(capabilities=Capability.STALLS, max_block=2**23, max_streams=512)
+
+
+@pytest.mark.parametrize("initiator", [True, False])
+def test_peer_before_3_7_is_refused_and_told_why(initiator):
+    side = Handshake(initiator=initiator, offer=Offer())
+    hello = Hello(capabilities=ALL & ~Capability.STALLS, max_block=65536, max_streams=1)
+    error = raised(receive, side, preamble.LOCAL_PREAMBLE + encode(hello))
+    assert (error.code, error.retryable, side.agreement) == (ErrorCode.VERSION, False, None)
+    assert b"before 3.7" in side.data_to_send()
