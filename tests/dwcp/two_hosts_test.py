@@ -55,7 +55,7 @@ async def test_host_cannot_change_recovery_points_of_another_hosts_vm_with_the_s
 async def test_vm_that_migrates_within_a_host_group_keeps_one_history(tmp_path, receiver_tls, hosts):
     one, two = hosts
     two.vm = one.vm
-    options = ("--allow", NAMES[1], "--together", ",".join(NAMES))
+    options = ("--allow", NAMES[1], "--host-group", ",".join(NAMES))
     async with receiving(tmp_path / "store", *options, tls=receiver_tls, allow=NAMES[0]) as receiver:
         for host in (one, two, one):
             await host.sync(receiver.port)

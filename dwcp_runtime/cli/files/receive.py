@@ -21,7 +21,7 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema import quantity
 from charts_py.contract.settings.dwcp import MAX_MIN_AGE_HOURS, History, Scrub
 from dwcp_runtime.cli.shared import console, exit_codes, progress_line, quantities, tls_options
-from dwcp_runtime.cli.shared.program import add_aliases, add_options, keep_prefix, user_errors
+from dwcp_runtime.cli.shared.program import add_options, user_errors
 from dwcp_runtime.cli.shared.target import parse_receiver
 from dwcp_runtime.process import logs
 from dwcp_runtime.process.event_loop import EventLoop
@@ -91,7 +91,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         help="allow senders whose certificate has this name. Repeatable",
     )
     parser.add_argument(
-        "--together",
+        "--host-group",
         action="append",
         default=[],
         metavar="NAME,NAME",
@@ -134,8 +134,6 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         metavar="DURATION",
         help="interval at which stored recovery points are verified (default: %(default)s)",
     )
-    add_aliases(parser, {"--together": "--host-group"})
-    keep_prefix(parser, "--s", "--super")
     parser.set_defaults(run=_run, speaker="dwcp: ")
 
 
@@ -150,7 +148,7 @@ def _run(arguments: argparse.Namespace) -> int:
             raise ValueError(
                 "no sender is allowed; pass the name in each sender's certificate with --allow NAME"
             )
-        host_groups = _parse_host_groups(arguments.together, arguments.allow)
+        host_groups = _parse_host_groups(arguments.host_group, arguments.allow)
         quotas = _parse_quotas(arguments.quota, arguments.allow, host_groups)
         retention_policy = _retention_policy(arguments)
         scrub = _scrub_policy(arguments)
@@ -178,11 +176,11 @@ def _parse_host_groups(values: Sequence[str], allowed: Sequence[str]) -> list[li
     for name in names:
         if name not in allowed:
             raise ValueError(
-                f"--together lists {name!r}, which is not an allowed sender; add it with --allow"
+                f"--host-group lists {name!r}, which is not an allowed sender; add it with --allow"
             )
         if names.count(name) > 1:
             raise ValueError(
-                f"--together lists {name!r} twice; put all hosts between which VMs migrate in one list"
+                f"--host-group lists {name!r} twice; put all hosts between which VMs migrate in one list"
             )
     return groups
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.cli.shared import console, exit_codes, tls_options, transfer_options
-from dwcp_runtime.cli.shared.program import add_aliases, run_async, user_errors
+from dwcp_runtime.cli.shared.program import run_async, user_errors
 from dwcp_runtime.cli.shared.quantities import format_size
 from dwcp_runtime.cli.shared.target import parse_receiver, repeated_host_hint, split_location
 from dwcp_runtime.process.options import Address
@@ -36,7 +36,6 @@ def add_receiver_options(parser: argparse.ArgumentParser) -> None:
     )
     transfer_options.add_timeout(parser)
     parser.add_argument("--json", action="store_true", help="print the result as a JSON object")
-    add_aliases(parser, {"--patience": "--timeout"})
 
 
 def run(
@@ -94,7 +93,7 @@ def _ls(arguments: argparse.Namespace) -> int:
             for entry in response.entries:
                 console.out(escape_line(_format_entry(entry)))
             for partial_name, total, stored, modified in partials:
-                shown = partial_name or "(name not recorded by the older version that received it)"
+                shown = partial_name or "(name not recorded)"
                 console.out(
                     escape_line(
                         f"partial: {format_size(stored)} of {format_size(total)}  {_format_time(modified)}  "

@@ -22,7 +22,7 @@ from dwcp_runtime.cli.shared import (
     transfer_options,
     watched_transfer,
 )
-from dwcp_runtime.cli.shared.program import add_aliases, add_options, run_async, user_errors
+from dwcp_runtime.cli.shared.program import add_options, run_async, user_errors
 from dwcp_runtime.cli.shared.target import map_remote_names, parse_target
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.progress import Progress, State
@@ -111,7 +111,6 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
     transfer_options.add(parser)
     watched_transfer.add_quiet(parser)
     single_run.add(parser)
-    add_aliases(parser, {**transfer_options.ALIASES, "--once": "--no-overlap"})
     parser.set_defaults(run=_run, speaker="dwcp: ")
 
 

@@ -43,28 +43,6 @@ def add_options(parser: argparse.ArgumentParser, options: Mapping[str, str]) -> 
             parser.add_argument(*names, action="store_true", help=help_text)
 
 
-def add_aliases(parser: argparse.ArgumentParser, aliases: Mapping[str, str]) -> None:
-    """Give options a second name. Call this after all options have been added.
-
-    argparse accepts any unambiguous prefix of an option. A prefix that an alias would make ambiguous, such as
-    `--t` for `--tls` once there is `--timeout`, keeps its meaning. argparse has no public API for either.
-    """
-    actions = parser._option_string_actions
-    names = tuple(actions)
-    for option, alias in aliases.items():
-        for prefix in (alias[:end] for end in range(len("--x"), len(alias))):
-            matches = [name for name in names if name.startswith(prefix)]
-            if parser.allow_abbrev and len(matches) == 1:
-                actions[prefix] = actions[matches[0]]
-        action = actions[alias] = actions[option]
-        action.option_strings = [*action.option_strings, alias]
-
-
-def keep_prefix(parser: argparse.ArgumentParser, prefix: str, option: str) -> None:
-    """Keep `prefix` selecting `option`, as in an earlier release, although a newer option also matches it."""
-    parser._option_string_actions[prefix] = parser._option_string_actions[option]
-
-
 def run_async(work: Coroutine[Any, Any, T]) -> T:
     from dwcp_runtime.process.event_loop import EventLoop
 

@@ -22,9 +22,6 @@ from dwcp_runtime.transport.wire.limits import MAX_LEVEL, MAX_STREAMS
 
 MAX_TIMEOUT_SECONDS: Final = 7 * 24 * 3600.0
 
-ALIASES: Final = {"--patience": "--timeout", "--rate": "--bandwidth"}
-"""Aliases for the options that `add` defines."""
-
 
 def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
@@ -102,9 +99,7 @@ def retry_timeout(arguments: argparse.Namespace) -> float:
 
     Raise ValueError if the value is invalid.
     """
-    return quantities.parse_duration(
-        arguments.patience, maximum=MAX_TIMEOUT_SECONDS, option="--patience/--timeout"
-    )
+    return quantities.parse_duration(arguments.patience, maximum=MAX_TIMEOUT_SECONDS, option="--patience")
 
 
 def add_change_options(parser: argparse.ArgumentParser, deleted_files: str, requirement: str) -> None:

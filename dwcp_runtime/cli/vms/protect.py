@@ -21,7 +21,7 @@ from dwcp_runtime.cli.shared import (
     tls_options,
     transfer_options,
 )
-from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
+from dwcp_runtime.cli.shared.program import add_options, user_errors
 from dwcp_runtime.cli.shared.target import parse_receiver
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import Capability
@@ -141,7 +141,6 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
             "--json": "print a JSON line for each recovery point",
         },
     )
-    add_aliases(parser, transfer_options.ALIASES)
     parser.set_defaults(run=_run, speaker="dwcp: ")
 
 
