@@ -51,8 +51,8 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         "If PATH is -, dwcp sends the output of --command, or standard input. A pipe on standard input "
         "replaces an existing file only with --size.\n\n"
         "If the source is modified during the transfer, other than by appending, dwcp exits with code 6. "
-        "It cannot detect writes to the file behind a loop device, to the disks below a logical volume, or "
-        "through a memory mapping on tmpfs, so send a snapshot of such sources.",
+        "It cannot detect writes that bypass a block device, such as those of another host to "
+        "shared storage, so send a snapshot of such a device.",
         example="dwcp send disk.img backup.example.com/vm42/disk.img --tls certs\n"
         "dwcp send --archive notes photos backup.example.com/home/ --tls certs\n"
         "dwcp send - backup.example.com/db.sql --command 'pg_dump db' --tls certs",

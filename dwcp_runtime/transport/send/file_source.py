@@ -14,12 +14,12 @@ import time
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from blake3 import blake3
 
 from charts_py.contract import path_checks
-from dwcp_runtime.encoding.block_digest import digest
+from dwcp_runtime.encoding.block_digest import digest, zero_digest
 from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.encoding.file_blocks import holes, next_data_offset, read_into, stored_bytes
 from dwcp_runtime.transport.path_confinement import Boundary, PathRefusedError, check_open
@@ -47,6 +47,7 @@ class FileSource(BlockSource):
     A modification during the transfer is detected by the file's modification time and by the device's write
     counters. A write through mmap updates the time only if the page was clean; see `page_mkwrite` in Linux's
     Documentation/filesystems/locking.rst. A transfer therefore starts at a moment when all pages are clean.
+    A file system in memory never cleans its pages, so its files are read a second time instead.
 
     Raises:
         DwcpError: `io` if the file cannot be read, or if it is a device that is mounted read-write and
@@ -82,6 +83,7 @@ class FileSource(BlockSource):
         self.size = os.lseek(self._file, 0, os.SEEK_END) if self._is_device else self._stat.st_size
         self.mode = stat.S_IMODE(self._stat.st_mode) & 0o777
         self._initial_counters = self._counters()
+        self._is_in_memory = not self._is_device and _is_in_memory(self._stat.st_dev)
 
     def _settle(self) -> None:
         """Find a moment after which every write is detectable.
@@ -121,7 +123,7 @@ class FileSource(BlockSource):
         if not self._is_device:
             return ()
         try:
-            return _sectors_written(self._stat.st_rdev)
+            return (*_sectors_written(self._stat.st_rdev), *_backing_file_state(self._stat.st_rdev))
         except OSError:
             # For example, in a container without /sys. Only the device node's modification time can be used
             # then.
@@ -148,25 +150,32 @@ class FileSource(BlockSource):
             _sync(self._file)
         except OSError as error:
             raise DwcpError(ErrorCode.IO, f"cannot read {self.path}: {error.strerror or error}") from error
-        if self.was_written() and not self._has_only_grown(sent, block_size):
+        if self.was_written():
+            # Appending, as to a log, does not change what was sent.
+            is_intact = self._has_grown() and self._still_has(sent, block_size)
+        else:
+            is_intact = not self._is_in_memory or self._still_has(sent, block_size)
+        if not is_intact:
             raise DwcpError(
                 ErrorCode.SOURCE_CHANGED,
                 f"{self.path} was modified while it was being sent. Send a snapshot, or stop the process "
                 "that writes to it and send it again; only the changes will be transferred",
             )
 
-    def _has_only_grown(self, sent: DigestTable, block_size: int) -> bool:
-        """Return whether the file was only appended to, like a log.
+    def _has_grown(self) -> bool:
+        return not self._is_device and os.fstat(self._file).st_size > self.size
 
-        The sent range is read again. If both reads match, the file had that content at the moment between
-        them.
-        """
-        if self._is_device or os.fstat(self._file).st_size <= self.size:
-            return False
+    def _still_has(self, sent: DigestTable, block_size: int) -> bool:
+        """Read the sent range again. If both reads match, the file had that content between them."""
         for index, offset in enumerate(range(0, self.size, block_size)):
-            block = memoryview(bytearray(min(block_size, self.size - offset)))
-            self.read(offset, block)
-            if digest(block) != sent.get(index):
+            length = min(block_size, self.size - offset)
+            if self.is_hole(offset, length):
+                block_digest = zero_digest(length)
+            else:
+                block = memoryview(bytearray(length))
+                self.read(offset, block)
+                block_digest = digest(block)
+            if block_digest != sent.get(index):
                 return False
         return True
 
@@ -221,6 +230,8 @@ def _sync(file: int) -> None:
 _SYS_DEV_BLOCK: Final = Path("/sys/dev/block")
 _MOUNTS: Final = Path("/proc/self/mountinfo")
 
+_MEMORY_FILE_SYSTEMS: Final = frozenset({"tmpfs", "ramfs", "hugetlbfs"})
+
 _SECTOR_FIELDS: Final = (6, 13)
 """Zero-based fields of the sysfs `stat` file: sectors written and sectors discarded. A sync is a write
 without sectors.
@@ -246,26 +257,56 @@ def _sectors_written(device: int) -> tuple[int, ...]:
     return counters + tuple(disk_total - sum(each) for disk_total, *each in zip(disk, *parts, strict=True))
 
 
+def _backing_file_state(device: int) -> tuple[int, ...]:
+    """Return the size and modification time of the file behind a loop device or its partition, if any."""
+    directory = (_SYS_DEV_BLOCK / _major_minor(device)).resolve()
+    disk = directory.parent if path_checks.exists(directory / "partition") else directory
+    try:
+        path = os.fsdecode((disk / "loop/backing_file").read_bytes().removesuffix(b"\n"))
+        return _size_and_mtime(Path(path).stat())
+    except OSError:
+        return ()
+
+
+class _Mount(NamedTuple):
+    device: str
+    mount_point: str
+    file_system: str
+    source: str
+    options: list[str]
+
+
+def _mounts() -> Iterator[_Mount]:
+    """Yield the mounts that are visible to this process."""
+    for line in _MOUNTS.read_text(errors="surrogateescape").splitlines():
+        # See proc_pid_mountinfo(5): fields, a hyphen, then the file system's type, source and options.
+        mount, _, file_system = line.partition(" - ")
+        fields, (kind, source, options, *_) = mount.split(), [*file_system.split(" "), "", ""]
+        yield _Mount(fields[2], _unescaped(fields[4]), kind, _unescaped(source), options.split(","))
+
+
+def _is_in_memory(device: int) -> bool:
+    number = _major_minor(device)
+    return any(each.device == number and each.file_system in _MEMORY_FILE_SYSTEMS for each in _mounts())
+
+
 def _mounted_for_writing(device: int) -> str | None:
     """Return where the device, one of its partitions or a volume on top of it is mounted read-write, or None.
 
     Only mounts that are visible to this process are found.
     """
     numbers = set(_stacked_devices(_major_minor(device)))
-    for line in _MOUNTS.read_text(errors="surrogateescape").splitlines():
-        # See proc_pid_mountinfo(5): fields, a hyphen, then the file system's type, source and options.
-        mount, _, file_system = line.partition(" - ")
-        fields, (_, source, options, *_) = mount.split(), [*file_system.split(), "", "", ""]
-        if "rw" not in options.split(","):
+    for mount in _mounts():
+        if "rw" not in mount.options:
             continue
-        number = fields[2]
+        number = mount.device
         with suppress(OSError):
             # Some file systems, such as Btrfs, report a device number of their own.
             number = (
-                _major_minor(Path(_unescaped(source)).stat().st_rdev) if source.startswith("/") else number
+                _major_minor(Path(mount.source).stat().st_rdev) if mount.source.startswith("/") else number
             )
-        if number in numbers or fields[2] in numbers:
-            return _unescaped(fields[4])
+        if number in numbers or mount.device in numbers:
+            return mount.mount_point
     return None
 
 

@@ -2,6 +2,7 @@ import errno
 import os
 import stat
 import subprocess
+import tempfile
 from contextlib import closing
 from mmap import mmap
 from pathlib import Path
@@ -10,6 +11,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from dwcp_runtime.encoding.block_digest import digest
 from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.transport.send.file_source import FileSource
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
@@ -37,10 +39,10 @@ def test_is_hole_agrees_with_the_runs_of_holes(sparse):
     assert holes == [True, True, False, True, True, False, True, True, True]
 
 
-def changed(source):
+def changed(source, sent=None):
     """Return whether the source detects that it was modified."""
     try:
-        source.check_unchanged(DigestTable(), MIN_BLOCK)
+        source.check_unchanged(sent or DigestTable(), MIN_BLOCK)
     except DwcpError as error:
         assert error.code is ErrorCode.SOURCE_CHANGED
         return True
@@ -63,6 +65,19 @@ def test_write_through_an_existing_mmap_is_detected(tmp_path, mapped):
         assert not changed(source)
         mapped[0] = 2
         assert changed(source)
+
+
+def test_write_through_an_mmap_on_tmpfs_is_detected():
+    blocks = [b"x" * MIN_BLOCK, bytes(MIN_BLOCK)]
+    sent = DigestTable.from_digests(b"".join(map(digest, blocks)))
+    with tempfile.NamedTemporaryFile(dir="/dev/shm") as file:
+        file.truncate(2 * MIN_BLOCK)
+        with mmap(file.fileno(), 0) as mapping:
+            mapping[:MIN_BLOCK] = blocks[0]
+            with closing(FileSource(Path(file.name))) as source:
+                assert not changed(source, sent)
+                mapping[0] = 2
+                assert changed(source, sent)
 
 
 def writing_during_syncs(monkeypatch, mapped, times):
@@ -117,8 +132,10 @@ def test_file_system_without_fsync_is_accepted_only_if_read_only(tmp_path, monke
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="requires root to create devices")
-def test_write_to_a_device_through_another_node_is_detected(tmp_path):
+@pytest.mark.parametrize("written", ["node", "behind"])
+def test_write_to_a_device_through_another_node_or_its_backing_file_is_detected(tmp_path, written):
     (tmp_path / "behind").write_bytes(bytes(1 << 20))
+    os.utime(tmp_path / "behind", (0, 0))
     result = subprocess.run(
         ["losetup", "--find", "--show", tmp_path / "behind"], capture_output=True, text=True, check=False
     )
@@ -129,7 +146,7 @@ def test_write_to_a_device_through_another_node_is_detected(tmp_path):
         os.mknod(tmp_path / "node", stat.S_IFBLK | 0o600, device.stat().st_rdev)
         source = FileSource(device)
         assert not changed(source)
-        with (tmp_path / "node").open("r+b") as other:
+        with (tmp_path / written).open("r+b") as other:
             other.write(b"x")
         assert changed(source)
         source.close()
