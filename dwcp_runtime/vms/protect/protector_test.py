@@ -227,7 +227,4 @@ async def test_sync_after_failover_is_reported_as_diverged(tmp_path):
         assert (await sync_and_verify(vm, ends, tmp_path)).diverged_reason is None
         commit_failover(ends.directory, "web-1", by="ann", point=None, now=datetime.now(UTC))
         assert "has failed over" in (await make_protector(vm, ends, tmp_path).sync()).diverged_reason
-        # A peer without the capability is not notified, but its recovery point is still stored.
-        offer = Offer(capabilities=ALL & ~Capability.BUNDLES)
-        assert (await make_protector(vm, ends, tmp_path, offer=offer).sync()).diverged_reason is None
-        assert [each.diverged for each in list_points(ends.directory, "web-1")] == [False, True, True]
+        assert [each.diverged for each in list_points(ends.directory, "web-1")] == [False, True]

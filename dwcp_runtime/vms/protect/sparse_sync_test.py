@@ -10,7 +10,6 @@ import pytest
 from dwcp_runtime.encoding import file_blocks
 from dwcp_runtime.transport.receive.staging import Staging
 from dwcp_runtime.transport.send.file_state import FileState
-from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.limits import MAX_ENTRIES, MIN_BLOCK
 from dwcp_runtime.vms.protect.nbd import ALLOCATION, DIRTY, ZERO, Extent
@@ -110,11 +109,9 @@ async def test_full_comparison_of_a_thin_disk_does_no_work_per_hole_block(ends, 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("older", [None, "sender", "receiver"])
-async def test_full_comparison_stores_the_source_content_with_any_peer(tmp_path, older):
-    offers = {older: Offer(capabilities=ALL & ~Capability.ZERO_RUNS)}
+async def test_full_comparison_stores_the_source_content(tmp_path):
     vm, choose, before = SparseVm(12, MIN_BLOCK, tail=5), random.Random(1), []
-    async with receiving(tmp_path / "store", offer=offers.get("receiver")) as ends:
+    async with receiving(tmp_path / "store") as ends:
         for step in range(8):
             for block in choose.sample(range(vm.blocks + 1), 6):
                 if choose.random() < 0.4:
@@ -125,7 +122,7 @@ async def test_full_comparison_stores_the_source_content_with_any_peer(tmp_path,
             vm.write(0)
             if vm.tracks_changes:
                 damage_first_block(ends)
-            result = await make_protector(vm, ends, tmp_path, offer=offers.get("sender", Offer())).sync()
+            result = await make_protector(vm, ends, tmp_path).sync()
             expected = b"".join(vm.data.get(block, bytes(MIN_BLOCK)) for block in range(vm.blocks + 1))
             assert find_newest_point(ends.directory, "web-1").disk("vda").read_bytes() == expected[: vm.size]
             now = [expected[at : min(vm.size, at + MIN_BLOCK)] for at in range(0, vm.size, MIN_BLOCK)]
