@@ -28,7 +28,9 @@ def _block(guide: str, marker: str) -> str:
     return text
 
 
-def _run(site: Site, text: str, replacements: Mapping[str, str], host: Libvirt | None = None) -> str:
+def _run(
+    site: Site, text: str, replacements: Mapping[str, str], host: Libvirt | None = None, code: int = 0
+) -> str:
     """Run a guide's commands in the scenario's working directory, and return their output."""
     replacements = {
         "web-1": site.name,
@@ -50,7 +52,7 @@ def _run(site: Site, text: str, replacements: Mapping[str, str], host: Libvirt |
             env=activated_environment(),
             timeout=900,
         )
-    assert result.returncode == 0, f"{script}\nexited with {result.returncode}:\n{log.read_text()}"
+    assert result.returncode == code, f"{script}\nexited with {result.returncode}:\n{log.read_text()}"
     return log.read_text()
 
 
@@ -106,7 +108,7 @@ def failback(site: Site) -> None:
     _damage_own_block(store_layout.vm_directory(site.received_dir, site.name), damaged, other=good)
     new = site.libvirt("-recovery")
     site.install_kernel(new)
-    output = _run(site, f"dwcp failover {' '.join(recovery.options)} --source-is-off", {}, new)
+    output = _run(site, f"dwcp failover {' '.join(recovery.options)} --source-is-off", {}, new, code=8)
     assert f"skipped damaged recovery point {damaged}" in output, output
     assert recovery.vm(site.name)["takeover"]["point"] == good
     assert site.name in new.virsh("list", "--autostart", "--name")

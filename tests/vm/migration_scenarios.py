@@ -40,7 +40,7 @@ def failover_and_failback(site: Site) -> None:
 
     old = site.start(images)
     for target, region in ((home, home_region), (site, recovery_region)):
-        diverged = target.protect(old)
+        diverged = target.protect(old, code=8)
         assert "Shut down this instance" in diverged["late"], diverged
         assert diverged["point"] != region.vm(site.name)["newest"]["point"]
     old.process.kill()

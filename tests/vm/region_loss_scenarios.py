@@ -249,7 +249,7 @@ def old_source_returns(site: Site) -> None:
     vm = site.start(images)
     for _ in range(2):
         # Without the failover record, each new recovery point would become the newest one.
-        site.protect(vm, "--keep", "1")
+        site.protect(vm, "--keep", "1", code=8)
     status = region.vm(site.name)
     assert (status["newest"]["point"], status["complete"], status["late"]) == (started, 1, 2), status
     assert f"/points/{started}" in region.start_script(site.name, "qemu").read_text()

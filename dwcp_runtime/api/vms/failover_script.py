@@ -138,22 +138,30 @@ def external_url(request: web.BaseRequest) -> str:
 
 
 def script_response(
-    request: web.BaseRequest, name: str, vm: Vm, point: StoredPoint, query: StartQuery
+    request: web.BaseRequest, name: str, vm: Vm, point: StoredPoint, query: StartQuery, *, skipped: str | None
 ) -> web.Response:
     """Return the failover script as JSON or plain text. `name` is the VM's name in API paths.
+
+    `skipped` is the latest recovery point, if it is damaged and `point` takes its place.
 
     Raises:
         HttpError: The query is invalid, or the recovery point is damaged or cannot be converted.
     """
     scoped = request[ISSUE_SCOPED_TOKEN](name, point.point)
-    start = _build_script(name, vm, point, query, external_url(request), scoped)
+    start = _build_script(name, vm, point, query, external_url(request), scoped, skipped)
     response = Representations(start, start.commands).negotiate(request)
     response.headers["Cache-Control"] = "no-store"
     return response
 
 
 def _build_script(
-    name: str, vm: Vm, point: StoredPoint, query: StartQuery, url: str, scoped: RecoveryPointToken
+    name: str,
+    vm: Vm,
+    point: StoredPoint,
+    query: StartQuery,
+    url: str,
+    scoped: RecoveryPointToken,
+    skipped: str | None,
 ) -> Start:
     """Return the script with its notes, or raise HttpError."""
     try:
@@ -174,6 +182,7 @@ def _build_script(
             token=scoped.token,
             failover_ids=append_new_failover_id(point.starts),
             stays_off=point_record.stopped and not boots,
+            skipped=skipped,
         )
         script = generate_start_script(target, source, query.overrides())
     except (RecordError, DefinitionError) as error:

@@ -192,13 +192,14 @@ def _add_failover_script_route(routes: Routes, store: ReplicaStoreClient) -> Non
     ) -> web.Response:
         """Generate a failover script.
 
-        It uses the latest recovery point unless you set `point`. Make sure that the source VM is off before
-        you run it. `for` selects the target hypervisor. With `atOnce`, libvirt starts the VM before its disks
-        are downloaded (instant recovery).
+        It uses the latest good recovery point unless you set `point`. If a newer one is damaged, the script
+        starts the VM and exits with 8. Make sure that the source VM is off before you run it. `for` selects
+        the target hypervisor. With `atOnce`, libvirt starts the VM before its disks are downloaded (instant
+        recovery).
         """
         query.overrides()
         _, stored_vm = await store.request("GET", _store_path(name), Vm, query={"points": "false"})
-        point = query.point
+        point, skipped = query.point, None
         if point is None:
             if stored_vm.newest is None:
                 message = f"{name!r} has no recovery point to fail over to: {stored_vm.why}"
@@ -207,8 +208,11 @@ def _add_failover_script_route(routes: Routes, store: ReplicaStoreClient) -> Non
                 message = f"{name!r} is {stored_vm.why}"
                 raise conflict(message, f"the VM {stored_vm.superseded_by!r}, or a recovery point in `point`")
             point = stored_vm.newest.point
+            if stored_vm.damaged_points or stored_vm.problem:
+                _, listing = await store.request("GET", _store_path(name), VmWithPoints)
+                skipped = max((each for each in listing.damaged if each > point), default=None)
         _, stored_point = await store.request("GET", child_path(_store_path(name), point), StoredPoint)
-        return failover_script.script_response(request, name, stored_vm, stored_point, query)
+        return failover_script.script_response(request, name, stored_vm, stored_point, query, skipped=skipped)
 
 
 def _add_bad_ranges_route(routes: Routes, store: ReplicaStoreClient) -> None:

@@ -18,6 +18,9 @@ NO_SPACE: Final = ExitCode(
 NOT_STARTED: Final = ExitCode(
     exit_codes.VERIFICATION_FAILED, "the recovery point is damaged, or the VM did not boot in time"
 )
+FELL_BACK: Final = ExitCode(
+    exit_codes.PARTIAL, "the VM booted, but from an older recovery point, because a newer one is damaged"
+)
 ALL: Final = (
     OK,
     exit_codes.BAD_INPUT,
@@ -25,6 +28,7 @@ ALL: Final = (
     REFUSED,
     NO_SPACE,
     NOT_STARTED,
+    FELL_BACK,
     exit_codes.INTERNAL_ERROR,
     ExitCode(
         exit_codes.INTERRUPTED, "interrupted by Ctrl-C or SIGTERM; the test VM and its files were removed"

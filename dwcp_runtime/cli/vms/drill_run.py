@@ -66,7 +66,7 @@ def run(options: DrillOptions) -> int:
     if result is None:
         return exit_codes.INTERRUPTED
     console.out(json.dumps(result) if options.as_json else _format_result(result))
-    return drill_exit_codes.OK
+    return drill_exit_codes.FELL_BACK if result["skipped"] else drill_exit_codes.OK
 
 
 class _Drill:
@@ -169,8 +169,9 @@ def _report_failure(options: DrillOptions, reason: str, code: int, *, point: str
 
 def _format_result(result: dict[str, Any]) -> str:
     download = "" if result["got"] is None else f"downloaded the disks in {result['got']:.1f} s, "
+    outcome = "fell back to the older" if result["skipped"] else "passed with"
     return escape_line(
-        f"{result['vm']}: test failover passed with recovery point {result['point']} "
+        f"{result['vm']}: test failover {outcome} recovery point {result['point']} "
         f"({format_duration(result['age'])} old): {download}{sandbox_boot.RESPONDER_LABELS[result['by']]} "
         f"responded {result['answered']:.1f} s after the start, and stopping the VM took "
         f"{result['ended']:.1f} s"

@@ -112,12 +112,12 @@ def test_damaged_point_exits_6_and_the_older_one_passes_with_point_in_time(run, 
     assert (code, result["point"]) == (0, older.name)
 
 
-def test_point_that_the_receiver_found_damaged_is_skipped_with_a_warning(run):
+def test_point_that_the_receiver_found_damaged_is_skipped_with_exit_code_8(run):
     older, newer = two_points(run.store)
     with editing_seal(newer) as sealed:
         sealed["disks"]["vda"]["damage"] = "bad block"
     code, result, errors = run(BOOTS)
-    assert (code, result["point"]) == (0, older.name)
+    assert (code, result["point"]) == (8, older.name)
     assert result["skipped"] == [{"point": newer.name, "damage": "vda: bad block"}]
     assert "warning: skipped damaged recovery point" in errors
 

@@ -47,6 +47,10 @@ _EXIT_CODES: Final = (
     exit_codes.NO_SPACE,
     exit_codes.VERIFICATION_FAILED,
     exit_codes.PROTOCOL,
+    ExitCode(
+        exit_codes.PARTIAL,
+        "with --once: the VM has failed over, so the receiver stored the recovery point as diverged",
+    ),
     exit_codes.INTERNAL_ERROR,
     exit_codes.INTERRUPTED,
 )

@@ -65,6 +65,7 @@ def run(options: ProtectOptions) -> int:
 
 async def _protect(options: ProtectOptions) -> int:
     host: HostProtector
+    diverged: set[str] = set()
 
     @contextmanager
     def protecting(vm: LocalVm) -> Iterator[Protector]:
@@ -73,6 +74,8 @@ async def _protect(options: ProtectOptions) -> int:
             digest_file = protect_run.digest_file_for(options, vm.name)
             reporter = ProtectReporter(vm.name, as_json=options.as_json)
             yield protect_run.create_protector(vm_options, digest_file, reporter)
+            if reporter.is_diverged:
+                diverged.add(vm.name)
 
     # Use a large pool, because a thread that waits for unresponsive storage is blocked until the storage
     # returns.
@@ -86,7 +89,9 @@ async def _protect(options: ProtectOptions) -> int:
         return protect_run.exit_code_for(error)
     if work.cancelled() or options.interval:
         return protect_run.final_exit_code(work, options)
-    return most_severe_exit_code(work.result().values())
+    return most_severe_exit_code(work.result().values()) or (
+        exit_codes.PARTIAL if diverged else exit_codes.OK
+    )
 
 
 def most_severe_exit_code(errors: Iterable[Exception | None]) -> int:

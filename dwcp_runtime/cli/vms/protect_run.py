@@ -142,6 +142,8 @@ async def _protect(options: ProtectOptions, digest_file: Path) -> int:
             await watch(work, options, lambda: [protector])
         except SYNC_ERRORS as error:
             return reporter.fail(error)
+    if reporter.is_diverged and not work.cancelled():
+        return exit_codes.PARTIAL
     return final_exit_code(work, options)
 
 
@@ -258,6 +260,11 @@ class ProtectReporter:
         self._last_diverged_message: str | None = None
         self._retention_fits = True
         self._reported_notices: Sequence[str] = ()
+
+    @property
+    def is_diverged(self) -> bool:
+        """Whether the receiver has set the last recovery point aside, so that no failover would use it."""
+        return self._last_diverged_message is not None
 
     def on_started(self, view: PointInTimeView, memory: DigestCache) -> None:
         persistent = list(_persistent_notices(view))

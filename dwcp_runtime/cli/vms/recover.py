@@ -50,8 +50,8 @@ _UNITS: Final = {"service": _SERVICE, "timer": _TIMER}
 _EXIT_CODES: Final = (
     ExitCode(
         0,
-        "all VMs are running, or booted in the test failover, except those that were shut off. With "
-        "--dry-run: all checks passed",
+        "all VMs are running from the requested recovery points, or booted in the test failover, except "
+        "those that were shut off. With --dry-run: all checks passed",
     ),
     exit_codes.BAD_INPUT,
     ExitCode(
@@ -60,7 +60,8 @@ _EXIT_CODES: Final = (
     drill_exit_codes.REFUSED,
     ExitCode(
         exit_codes.PARTIAL,
-        "some VMs did not start or boot, or a prerequisite is missing; the output has the details",
+        "some VMs did not start or boot, or fell back to an older recovery point, or a prerequisite is "
+        "missing; the output has the details",
     ),
     exit_codes.INTERNAL_ERROR,
     ExitCode(exit_codes.INTERRUPTED, "interrupted by Ctrl-C or SIGTERM; run the command again to resume"),
@@ -75,7 +76,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         "libvirt, in the boot order from the region's fleet file, and each group must boot "
         "before the next one starts. The source VMs must be off. If you run the command again, "
         "it resumes and never starts a VM twice. If a recovery point is damaged, the command falls back to "
-        "the next older good one and reports that.",
+        "the next older good one, starts the VM and exits with 8.",
         example="dwcp failover --api http://localhost:8080 --token-file token --dry-run\n"
         "dwcp failover --api http://localhost:8080 --token-file token --only 'db-*'\n"
         "dwcp failover --api http://localhost:8080 --token-file token --point-in-time 2026-12-22T06:00Z",

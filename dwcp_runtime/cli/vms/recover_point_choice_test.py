@@ -5,12 +5,15 @@ import json
 import os
 from dataclasses import replace
 from datetime import timedelta
+from subprocess import PIPE
+from urllib.parse import quote
 
 import pytest
 
 from dwcp_runtime.cli.dwcp import main
 from dwcp_runtime.cli.shared import exit_codes
 from dwcp_runtime.cli.vms.recover_run import recover
+from dwcp_runtime.vms.errors import RetryableError
 from dwcp_runtime.vms.recover import script_runner
 from dwcp_runtime.vms.recover.region_client import RegionClient
 from dwcp_runtime.vms.recovery_points.seal import seal
@@ -65,7 +68,7 @@ async def test_damaged_points_are_skipped_and_their_downloads_removed(host, chec
 
     code, result = await host.recover()
 
-    assert (code, result["machines"][0]["point"], host.started) == (0, good.name, ["web"])
+    assert (code, result["machines"][0]["point"], host.started) == (8, good.name, ["web"])
     assert skipped(result) == [each.name for each in reversed(damaged)]
     assert list(host.images.rglob("*.qcow2")) == [host.images / "web/vda.qcow2"]
     assert contains_point(host.images / "web/vda.qcow2", good)
@@ -74,25 +77,26 @@ async def test_damaged_points_are_skipped_and_their_downloads_removed(host, chec
     assert (vm["takeover"]["point"], sorted(vm["damaged"])) == (good.name, [each.name for each in damaged])
     # A second run reports the same and starts nothing.
     code, second_result = await host.recover()
-    assert (code, skipped(second_result), host.started) == (0, skipped(result), ["web"])
+    assert (code, skipped(second_result), host.started) == (8, skipped(result), ["web"])
 
 
 async def test_fallback_is_reported_in_text(host, capsys):
     good, damaged = add_point(host, 0), add_point(host, 1)
     flip_bit(damaged / "vda.raw")
-    assert await recover(replace(host.options, as_json=False)) == 0
+    assert await recover(replace(host.options, as_json=False)) == 8
     output = capsys.readouterr()
     assert f"web: warning: skipped damaged recovery point {damaged.name} (vda: " in output.err
     assert f"; falling back to {good.name}" in output.err
     row = output.out.splitlines()[1]
     assert good.name in row and f"skipped damaged recovery point {damaged.name}" in row
+    assert output.out.endswith("; fallback to an older recovery point: web\n")
 
 
 async def test_point_without_block_checksums_is_skipped(host):
     good, damaged = add_point(host, 0), add_point(host, 1)
     (damaged / "vda.blocks").unlink()
     code, result = await host.recover()
-    assert (code, result["machines"][0]["point"], skipped(result)) == (0, good.name, [damaged.name])
+    assert (code, result["machines"][0]["point"], skipped(result)) == (8, good.name, [damaged.name])
 
 
 async def test_damaged_tpm_state_counts_as_damage_of_its_point(host):
@@ -114,7 +118,33 @@ async def test_store_that_cannot_reread_still_falls_back(host, monkeypatch):
     await cache_checksums(host, damaged)
     flip_bit(damaged / "vda.raw")
     code, result = await host.recover()
-    assert (code, result["machines"][0]["point"], skipped(result)) == (0, good.name, [damaged.name])
+    assert (code, result["machines"][0]["point"], skipped(result)) == (8, good.name, [damaged.name])
+    # The region does not know of the damage, so only this host can report it again.
+    code, result = await host.recover()
+    assert (code, skipped(result), host.started) == (8, [damaged.name], ["web"])
+
+
+async def test_fallback_is_reported_if_the_region_cannot_list_the_damaged_point(host, monkeypatch):
+    async def fail(*_):
+        raise RetryableError("timeout")
+
+    monkeypatch.setattr(RegionClient, "list_points", fail)
+    good, unreadable = add_point(host, 0), add_point(host, 1)
+    (unreadable / "sealed.json").unlink()
+    code, result = await host.recover()
+    assert (code, result["machines"][0]["point"], skipped(result)) == (8, good.name, ["unknown"])
+
+
+@pytest.mark.parametrize(("query", "code"), [("", 8), ("&point=GOOD", 0)])
+async def test_script_exits_8_if_the_region_chose_an_older_point(host, query, code):
+    good, unreadable = add_point(host, 0), add_point(host, 1)
+    (unreadable / "sealed.json").unlink()
+    path = f"/v1/vms/web/start?folder={quote(str(host.images))}{query.replace('GOOD', good.name)}"
+    _, _, script = await host.api.request(path, token=ADMIN.token)
+    shell = await asyncio.create_subprocess_exec("sh", "-c", script["commands"], stderr=PIPE)
+    _, errors = await shell.communicate()
+    assert (shell.returncode, script["point"], host.started) == (code, good.name, ["web"])
+    assert (f"the changes up to recovery point {unreadable.name}" in errors.decode()) == bool(code)
 
 
 @pytest.mark.parametrize(("bad_downloads", "code"), [(1, 0), (100, exit_codes.PARTIAL)])
@@ -262,8 +292,9 @@ async def test_point_from_a_clock_that_was_set_back_is_not_started(host, by_name
 async def test_point_without_its_seal_is_reported_as_skipped(host):
     good, unreadable = add_point(host, 0), add_point(host, 1)
     (unreadable / "sealed.json").unlink()
-    _, result = await host.recover(dry_run=True)
+    code, result = await host.recover(dry_run=True)
     (plan,) = result["plan"]
+    assert (code, result["missing"]) == (8, [])
     assert (plan["point"], [each["point"] for each in plan["skipped"]]) == (good.name, [unreadable.name])
 
 

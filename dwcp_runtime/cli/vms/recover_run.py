@@ -259,11 +259,11 @@ class _Failover:
                     lambda each: DrillVm(region, drill_site, each, partial(self._set_activity, each.vm.name)),
                 )
                 seconds = time.monotonic() - self._started
-        booted = sum(each.state == "answered" for each in outcomes)
         code = self._print_results(outcomes, "booted")
         # Only a test of all VMs at their latest recovery points shows that a failover would work today.
         if not options.only and options.settings.point_in_time is None:
-            tested = sum(each.state != "stopped" for each in outcomes)
+            booted = sum(each.state == "answered" and each.is_as_requested for each in outcomes)
+            tested = booted + sum(not each.is_as_requested for each in outcomes)
             await region.report_drill(vm_count=tested, booted_count=booted, seconds=seconds)
         return code
 
@@ -298,10 +298,12 @@ class _Failover:
                 if counts["stopped"]
                 else ""
             )
+            restored = [each.selection for each in outcomes if each.state != "failed"]
             console.out(
                 f"{started} of {len(outcomes)} VMs {verb} after {format_duration(seconds)}{stopped_note}"
+                f"{_fallback_note(restored)}"
             )
-        return exit_codes.PARTIAL if counts["failed"] else exit_codes.OK
+        return exit_codes.OK if all(each.is_as_requested for each in outcomes) else exit_codes.PARTIAL
 
     def _print_dry_run(self, selections: Sequence[Selection], missing: Mapping[str, Sequence[str]]) -> int:
         if not self._options.as_json:
@@ -326,8 +328,15 @@ class _Failover:
                 )
             )
         else:
-            console.out(f"this host meets the requirements of all {len(selections)} VMs")
-        return exit_codes.PARTIAL if missing else exit_codes.OK
+            console.out(
+                f"this host meets the requirements of all {len(selections)} VMs{_fallback_note(selections)}"
+            )
+        return exit_codes.PARTIAL if missing or any(each.skipped for each in selections) else exit_codes.OK
+
+
+def _fallback_note(selections: Iterable[Selection]) -> str:
+    names = [each.vm.name for each in selections if each.skipped]
+    return escape_line(f"; fallback to an older recovery point: {abbreviate_names(names)}") if names else ""
 
 
 def abbreviate_names(names: Sequence[str]) -> str:

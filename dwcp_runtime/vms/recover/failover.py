@@ -73,6 +73,8 @@ class RestoreState:
     """True if the source VM started when its host booted."""
     point_in_time: datetime | None = None
     """The time with which the recovery point was selected."""
+    skipped: Mapping[str, str] = field(default_factory=dict)
+    """The newer recovery points that were damaged, each with its damage."""
 
 
 class VmStorage:
@@ -176,6 +178,10 @@ class FailoverResult:
     @property
     def vm(self) -> BootOrderVm:
         return self.selection.vm
+
+    @property
+    def is_as_requested(self) -> bool:
+        return self.state != "failed" and not self.selection.skipped
 
 
 class VmFailover:
@@ -282,6 +288,7 @@ class VmFailover:
             stopped=self.selection.stopped,
             autostart=bool(autostart(await self._region.record(self.vm.name, point))),
             point_in_time=limit if isinstance(limit, datetime) else None,
+            skipped=dict(self.selection.skipped),
         )
         self._storage.write(restore_state)
         result = await script_runner.run(script.commands, lock=lock, until=script_runner.Stage.DEFINED)
@@ -407,7 +414,8 @@ def already_restored(
             return selection
         same_request = ours is not None and ours.point_in_time == options.point_in_time
         if options.point_in_time is None or source.point == vm.point or same_request:
-            return selection.resumed_from(source.point, stopped=(ours or selection).stopped)
+            earlier = ours or selection
+            return selection.resumed_from(source.point, stopped=earlier.stopped, skipped=earlier.skipped)
         if vm.point is not None and (domain.is_on or not options.again):
             raise RetryableError(
                 f"this host has already restored the VM from recovery point {source.point}. To go to "

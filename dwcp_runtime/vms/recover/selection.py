@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from types import MappingProxyType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from dwcp_runtime.vms.errors import RetryableError
 from dwcp_runtime.vms.recover import point_in_time
@@ -17,6 +17,9 @@ if TYPE_CHECKING:
     # `dwcp drill --from` uses this module and does not need to load an HTTP client.
     from dwcp_runtime.vms.recover.region_client import ListedPoint, PointListing, RegionClient
     from dwcp_runtime.vms.recovery_models import BootOrderVm
+
+_UNLISTED: Final = "unknown"
+"""Stands for the name of a newer recovery point that the region reports as unusable, but cannot list."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -29,14 +32,20 @@ class Selection:
     """True if the VM was shut off at the selected recovery point."""
     clock_warning: str | None = None
 
-    def resumed_from(self, point: str, *, stopped: bool) -> Selection:
-        """Return the selection for a VM that an earlier run has already restored from `point`."""
+    def resumed_from(
+        self, point: str, *, stopped: bool, skipped: Mapping[str, str] = MappingProxyType({})
+    ) -> Selection:
+        """Return the selection for a VM that an earlier run has already restored from `point`.
+
+        `skipped` is the damage that the earlier run found. The region may not list it.
+        """
         vm, age = self.vm, None
         with suppress(ValueError):
             if vm.point is not None and vm.age is not None:
                 older_by = point_in_time.from_point_name(vm.point) - point_in_time.from_point_name(point)
                 age = round(vm.age + older_by.total_seconds(), 1)
-        skipped = {name: damage for name, damage in self.skipped.items() if name > point}
+        damaged = sorted({**self.skipped, **skipped}.items(), reverse=True)
+        skipped = {name: damage for name, damage in damaged if name > point}
         return Selection(vm=replace(vm, point=point, age=age), skipped=skipped, stopped=stopped)
 
 
@@ -90,7 +99,15 @@ async def select(
     skipped: Mapping[str, str] = {}
     clock_warning = None
     try:
-        listing = await _list_points_if_needed(region, vm, is_choice=limit is not None or bool(rejected))
+        listing = None
+        if limit is not None or rejected:
+            listing = await region.list_points(vm.name)
+        elif not vm.is_latest:
+            try:
+                listing = await region.list_points(vm.name)
+            except RetryableError as error:
+                # The boot order's recovery point is usable even if the region cannot list the others.
+                skipped = {_UNLISTED: f"the region cannot list it: {error}"}
         if listing is not None:
             chosen, skipped = choose(listing, limit, rejected)
             if chosen is None:
@@ -102,21 +119,6 @@ async def select(
     except RetryableError as error:
         return Selection(vm=replace(vm, point=None, age=None, why=str(error)), skipped=skipped)
     return Selection(vm=vm, skipped=skipped, stopped=stopped, clock_warning=clock_warning)
-
-
-async def _list_points_if_needed(
-    region: RegionClient, vm: BootOrderVm, *, is_choice: bool
-) -> PointListing | None:
-    """Return None if the boot order's recovery point will do, because the list covers the whole history."""
-    if is_choice:
-        return await region.list_points(vm.name)
-    if vm.is_latest:
-        return None
-    try:
-        return await region.list_points(vm.name)
-    except RetryableError:
-        # The latest recovery point is usable even if the region cannot list the others.
-        return None
 
 
 def resolve_conflicts(selections: Sequence[Selection]) -> list[Selection]:

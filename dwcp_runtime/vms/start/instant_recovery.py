@@ -15,7 +15,7 @@ from charts_py.contract.access import http_paths
 from dwcp_runtime.vms.recovery_points.record import Disk
 from dwcp_runtime.vms.recovery_points.store_layout import thin_file
 from dwcp_runtime.vms.start import api_requests
-from dwcp_runtime.vms.start.start_script import UNVERIFIED_PREFIX, RemotePoint, comment
+from dwcp_runtime.vms.start.start_script import MARK_PARTIAL, UNVERIFIED_PREFIX, RemotePoint, comment
 
 _READ_AHEAD_BYTES: Final = 3_670_016
 """Over a high-latency link, this copies a disk several times faster than QEMU's default."""
@@ -138,14 +138,15 @@ def pull_disks(point: RemotePoint, uuid: str) -> list[str]:
 
 def _reread_point() -> list[str]:
     """The VM writes to the local disks, so only the replica store can check what was streamed."""
+    not_verified = f'  {{ echo "{_NOT_VERIFIED}" >&2; {MARK_PARTIAL}; }}'
     return [
         *comment(
             "The first check may have used cached checksums. Have the replica store read its data again."
         ),
         'sums=$(retry -sS "$COPY/SHA256SUMS-qcow2.txt?reread=true") ||',
-        f'  echo "{_NOT_VERIFIED}" >&2',
+        not_verified,
         f"""! echo "$sums" | grep '^{UNVERIFIED_PREFIX}' >&2 ||""",
-        f'  echo "{_NOT_VERIFIED}" >&2',
+        not_verified,
         """if echo "$sums" | grep ' is damaged: ' >&2; then""",
         f'  echo "{_STARTED_FROM_DAMAGE}" >&2',
         "  exit 1",

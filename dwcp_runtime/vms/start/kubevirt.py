@@ -56,7 +56,7 @@ _FAILOVER_ANNOTATION: Final = "novacron.io/failover"
 
 def generate(point: RemotePoint, hardware: Hardware, overrides: StartOverrides) -> StartScript:
     """Return the start script for KubeVirt. Raises DefinitionError."""
-    name, script = object_name(point.vm), StartScript()
+    name, script = object_name(point.vm), point.new_script()
     if hardware.boot is not None:
         script.lost.append(KERNEL_LOST)
     if len(hardware.nics) > 1 and overrides.network is None:
@@ -132,6 +132,7 @@ def generate(point: RemotePoint, hardware: Hardware, overrides: StartOverrides) 
         "waiting=",
         *([f"echo '{_STAYS_OFF} {name}'"] if point.stays_off else []),
         *point.commit_failover(),
+        *script.report_shortfalls(),
         *comment(f"To open the console, run: virtctl console {name}"),
     )
     return script

@@ -118,7 +118,7 @@ def generate(point: RemotePoint, hardware: Hardware | None, overrides: StartOver
 
     `hardware` is the source VM's hardware, or None if the source is libvirt too. Raises DefinitionError.
     """
-    record, script = point.record, StartScript()
+    record, script = point.record, point.new_script()
     directory = overrides.directory or f"{_IMAGES_DIR}/{point.directory_name}"
     text = target_domain(record, hardware, directory, overrides, script)
     if point.failover_ids:
@@ -164,6 +164,7 @@ def generate(point: RemotePoint, hardware: Hardware | None, overrides: StartOver
         *([f"virsh autostart {uuid} > /dev/null"] if autostart else []),
         ownership.REMOVE_WORK_DIRECTORY,
         *point.commit_failover(has_failover_ids=True),
+        *script.report_shortfalls(),
         *pull_disks,
         *comment(f"To open the console, run: virsh console {uuid}"),
     )

@@ -316,7 +316,7 @@ def generate(point: RemotePoint, hardware: Hardware | None, overrides: StartOver
 
     `hardware` is the source VM's hardware, or None if the source is Proxmox VE too. Raises DefinitionError.
     """
-    script, directory = StartScript(), overrides.directory or f"{_DOWNLOAD_DIR}/{point.directory_name}"
+    script, directory = point.new_script(), overrides.directory or f"{_DOWNLOAD_DIR}/{point.directory_name}"
     config = (
         adapt(point, overrides, script)
         if hardware is None
@@ -354,6 +354,7 @@ def generate(point: RemotePoint, hardware: Hardware | None, overrides: StartOver
         ),
         *proxmox_script.start_vm(point, autostart=autostart),
         *point.commit_failover(has_failover_ids=True),
+        *script.report_shortfalls(),
         "cd /",
         ownership.REMOVE_WORK_DIRECTORY,
         f'[ -z "$created" ] || rmdir {shlex.quote(directory)} 2> /dev/null || :',

@@ -149,7 +149,7 @@ def generate(point: RemotePoint, hardware: Hardware | None, overrides: StartOver
 
     `hardware` is the source VM's hardware, or None if the source is QEMU too. Raises DefinitionError.
     """
-    record, script = point.record, StartScript()
+    record, script = point.record, point.new_script()
     disks = [disk.name for disk in record.disks]
     if hardware is None:
         groups = adapt(
@@ -204,6 +204,7 @@ def generate(point: RemotePoint, hardware: Hardware | None, overrides: StartOver
         f"record {point.disk_files[0]} started",
         *(firmware_state.start_tpm() if TPM in point.state else []),
         *point.commit_failover(has_failover_ids=has_failover_ids),
+        *script.report_shortfalls(),
         *comment("The VM runs in the foreground until it shuts down or you press Ctrl-C."),
         *start_command,
     )

@@ -51,6 +51,9 @@ _DISK_DAMAGED: Final = (
 
 _REPLACE_UNVERIFIED: Final = "Replace an unverified download of another recovery point. No VM has used it."
 
+MARK_PARTIAL: Final = "partial=yes"
+"""Lets the script finish, but with exit code 8, because the result is not the requested one."""
+
 _HEREDOC_END: Final = "END_OF_FILE"
 
 EXIT_AFTER_CHECKS: Final = '[ "${UNTIL-}" != looked ] || exit 0'
@@ -75,6 +78,8 @@ class RemotePoint:
     """The failover IDs that the VM gets, the new one last. Empty if it gets none."""
     stays_off: bool = False
     """Define the VM without starting it, because it was shut off at this recovery point."""
+    skipped: str | None = None
+    """The latest recovery point, if it is damaged and the region has fallen back to this one."""
 
     @property
     def state(self) -> Mapping[str, StateFile]:
@@ -99,6 +104,15 @@ class RemotePoint:
     def api_path(self) -> str:
         return f"{http_paths.API_VMS}/{quote(self.vm, safe='')}"
 
+    def new_script(self) -> StartScript:
+        if self.skipped is None:
+            return StartScript()
+        fallback = (
+            f"the changes up to recovery point {self.skipped}, which is damaged (this script falls back to "
+            f"{self.record.point_name})"
+        )
+        return StartScript(shortfalls=[fallback])
+
     def wrap_script(self, *lines: str) -> list[str]:
         """Wrap the lines in a subshell that exits at the first failure, without ending the user's shell."""
         return [
@@ -113,7 +127,9 @@ class RemotePoint:
             ),
             f"RIGHT={self.token}",
             *api_requests.functions(),
+            "partial=",
             *lines,
+            '[ -z "$partial" ] || exit 8',
             ")",
         ]
 
@@ -234,6 +250,13 @@ class StartScript:
     """What is not restored from the source VM."""
     created_files: list[str] = field(default_factory=list)
     """Logs, sockets and other files that a standalone QEMU creates in the VM's directory."""
+    shortfalls: list[str] = field(default_factory=list)
+    """The losses that the script also prints, and that make it exit with 8."""
+
+    def report_shortfalls(self) -> list[str]:
+        """Return the commands that report `shortfalls`. They belong after `EXIT_BEFORE_START`."""
+        messages = [shlex.quote(escape_line(f"Not restored: {shorten(each)}")) for each in self.shortfalls]
+        return [*(f"printf '%s\\n' {each} >&2" for each in messages), MARK_PARTIAL] if messages else []
 
     def add_difference(self, setting: str, *, source: str, target: str, hint: str) -> None:
         self.differences.append(

@@ -55,7 +55,7 @@ def generate_start_script(target: Hypervisor, point: RemotePoint, overrides: Sta
     script.lost += [f"the encryption of disk {each.name}" for each in point.record.disks if each.encrypted]
     if point.record.hypervisor == Hypervisor.PROXMOX:
         script.lost += proxmox.firewall_lost(point.record)
-    script.lost = [shorten(each) for each in dict.fromkeys(script.lost)]
+    script.lost = [shorten(each) for each in dict.fromkeys([*script.shortfalls, *script.lost])]
     if any("\0" in line for line in script.commands):
         # A shell drops the character, so the script would not mean what was checked.
         raise DefinitionError("the VM configuration contains a NUL character")
