@@ -107,6 +107,10 @@ class Nic:
     model: str = "virtio"
     """`virtio`, or QEMU's name for the model, such as `e1000`."""
     boot_index: int | None = None
+    isolation: tuple[str, ...] = ()
+    """Descriptions of the settings that restrict its traffic, such as a VLAN or firewall rules."""
+    is_connected: bool = True
+    """False if its link is down, as if the cable were unplugged."""
 
     def __post_init__(self) -> None:
         if not _IDENTIFIER.fullmatch(self.model) or (self.mac is not None and not _MAC.fullmatch(self.mac)):

@@ -30,6 +30,7 @@ net0: e1000={MAC},bridge=vmbr0,firewall=1
 scsi10: local-lvm:vm-101-disk-0,serial=ROOT
 scsi2: local-lvm:vm-101-disk-1,serial=DATA
 scsihw: virtio-scsi-single
+#novacron:firewall=off
 """
 KUBEVIRT_DOMAIN = {
     "memory": {"guest": "64Mi"},

@@ -39,7 +39,7 @@ _OPTIONS: Final = {
     **dict.fromkeys(
         (f"net{index}" for index in range(32)),
         r"(e1000|e1000e|ne2k_pci|pcnet|rtl8139|virtio|vmxnet3)(=[0-9A-Fa-f:]{17})?"
-        r"(,(macaddr|bridge|tag|firewall)=[\w.:-]+)*",
+        r"(,(macaddr|bridge|tag|firewall|link_down)=[\w.:-]+)*",
     ),
 }
 _DRIVE: Final = {"import-from": "/.+", "serial": r"[-%\w.!~*'()]{1,60}", "discard": "on|ignore"}
@@ -173,7 +173,7 @@ def _check_vm(spec: dict[str, Any]) -> None:
         _require(disk["disk"]["bus"] in ("virtio", "scsi", "sata", "usb"), "unrecognized bus")
         _require(re.fullmatch("[A-Za-z0-9_.+-]{1,256}", disk.get("serial", "x")), "invalid serial")
     for interface in interfaces:
-        _fields(interface, "name model masquerade bridge macAddress bootOrder")
+        _fields(interface, "name model masquerade bridge macAddress bootOrder state")
         _require(re.fullmatch("e1000e?|igb|ne2k_pci|pcnet|rtl8139|virtio", interface["model"]), "bad model")
 
 

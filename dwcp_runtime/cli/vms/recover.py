@@ -60,8 +60,8 @@ _EXIT_CODES: Final = (
     drill_exit_codes.REFUSED,
     ExitCode(
         exit_codes.PARTIAL,
-        "some VMs did not start or boot, or fell back to an older recovery point, or a prerequisite is "
-        "missing; the output has the details",
+        "some VMs did not start or boot, fell back to an older recovery point, or have a network interface "
+        "that had to be disconnected, or a prerequisite is missing; the output has the details",
     ),
     exit_codes.INTERNAL_ERROR,
     ExitCode(exit_codes.INTERRUPTED, "interrupted by Ctrl-C or SIGTERM; run the command again to resume"),

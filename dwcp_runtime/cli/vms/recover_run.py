@@ -409,6 +409,7 @@ def _attempt_notes(attempt: FailoverResult) -> str:
         attempt.selection,
         remarks.get(attempt.state),
         "FAILOVER NOT COMMITTED" if attempt.uncommitted else None,
+        *(f"not restored: {each}" for each in attempt.disconnected),
     )
 
 
@@ -440,4 +441,5 @@ def attempt_as_json(attempt: FailoverResult) -> dict[str, object]:
         "by": attempt.responder,
         "error": attempt.error,
         "uncommitted": attempt.uncommitted,
+        "disconnected": list(attempt.disconnected),
     }

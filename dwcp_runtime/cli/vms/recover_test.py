@@ -112,3 +112,18 @@ async def test_failover_requires_confirmation_that_source_vms_are_off(host, caps
     host.add_point("web")
     assert (main(["failover", *host.argv]), host.started) == (exit_codes.BAD_INPUT, [])
     assert "confirm that with --source-is-off" in capsys.readouterr().err
+
+
+async def test_vm_that_loses_its_firewall_starts_disconnected_and_is_reported_until_connected(host):
+    definition = "memory: 16\nkvm: 0\nscsi0: local:disk\nnet0: virtio=52:54:00:00:00:01,firewall=1\n"
+    handle = host.store.expect("web")
+    host.store.seal(0, vm=handle, hypervisor="proxmox", definition=definition, disks={"scsi0": b"x" * 512})
+    code, plan = await host.recover(dry_run=True)
+    assert (code, "(firewall rules)" in plan["missing"][0]["what"]) == (exit_codes.PARTIAL, True)
+    for _ in range(2):
+        code, result = await host.recover()
+        assert (code, host.started) == (exit_codes.PARTIAL, ["web"])
+        assert result["machines"][0]["disconnected"] == [plan["missing"][0]["what"]]
+    domain = host.libvirt / "web.xml"
+    domain.write_text(domain.read_text().replace('<link state="down" />', ""))
+    assert (await host.recover())[0] == 0

@@ -30,8 +30,11 @@ ROOT: Final = Path(os.environ.get("DWCP_PROXMOX_ROOT", "/"))
 
 _CONFIG_DIR: Final = "etc/pve/qemu-server"
 """The configurations of this node's VMs. A VM that migrates away takes its file along."""
+_FIREWALL_DIR: Final = "etc/pve/firewall"
 _LOCK_DIR: Final = "var/lock/qemu-server"
 _RUN_DIR: Final = "var/run/qemu-server"
+
+_FIREWALL_ENABLED: Final = re.compile(r"^\s*enable:\s*0*[1-9]", re.MULTILINE | re.IGNORECASE)
 
 LOCK_POLL_INTERVAL_SECONDS: Final = 0.5
 """How often to check for lock waiters. Proxmox VE gives up after 10 seconds."""
@@ -79,6 +82,9 @@ class ProxmoxVm:
                     "the VM has no UUID, so it cannot be distinguished from a later VM with the same ID. "
                     f"Run `qm set {self._vmid} --vmgenid 1`, then stop and start the VM"
                 )
+            definition = proxmox_config.with_firewall_state(
+                without_passwords(text), is_enabled=is_firewall_enabled(self._vmid)
+            )
             qemu_vm = QemuVm(
                 path=ROOT / _RUN_DIR / f"{self._vmid}.qmp",
                 key=self._key,
@@ -95,7 +101,7 @@ class ProxmoxVm:
                     view,
                     uuid=uuid,
                     hypervisor="proxmox",
-                    definition=without_passwords(text),
+                    definition=definition,
                     wait_for_abort=lambda: _wait_for_abort(view, lock),
                     # Proxmox VE generates a new password for each console session.
                     display_password=False,
@@ -123,6 +129,15 @@ def _read_config(vmid: str) -> str:
         return (ROOT / _CONFIG_DIR / f"{vmid}.conf").read_text(errors="replace")
     except FileNotFoundError:
         raise VmUnavailableError(f"this host has no VM {vmid}") from None
+
+
+def is_firewall_enabled(vmid: str) -> bool:
+    """Both the cluster and the VM must enable it: see `compile` in pve-firewall's src/PVE/Firewall.pm."""
+    try:
+        files = [ROOT / _FIREWALL_DIR / f"{name}.fw" for name in ("cluster", vmid)]
+        return all(_FIREWALL_ENABLED.search(each.read_text(errors="replace")) for each in files)
+    except FileNotFoundError:
+        return False
 
 
 def without_passwords(text: str) -> str:

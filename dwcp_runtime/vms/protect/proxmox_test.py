@@ -10,6 +10,7 @@ import pytest
 from dwcp_runtime.vms.errors import PermanentError, RetryableError, VmUnavailableError
 from dwcp_runtime.vms.protect import discovery, proxmox
 from dwcp_runtime.vms.protect.proxmox import ProxmoxVm, has_lock_waiter, without_passwords
+from dwcp_runtime.vms.recovery_points import proxmox_config
 
 UUID = "uuid=5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11"
 
@@ -103,3 +104,18 @@ async def test_uuid_is_known_even_if_the_vm_cannot_be_viewed(host):
     write_config(host, 101, "lock: backup")
     (listed,) = await discovery.list_local_vms()
     assert await ProxmoxVm("101", key="k", scratch=host).read_uuid() == listed.uuid
+
+
+@pytest.mark.parametrize(
+    ("cluster", "vm", "is_enabled"),
+    [("1", "1", True), ("1", "0", False), ("0", "1", False), ("1", None, False), (None, "1", False)],
+)
+def test_recorded_firewall_state_needs_both_cluster_and_vm_and_overrides_notes(host, cluster, vm, is_enabled):
+    (host / "etc/pve/firewall").mkdir()
+    for name, value in {"cluster": cluster, "101": vm}.items():
+        if value is not None:
+            (host / f"etc/pve/firewall/{name}.fw").write_text(f"[OPTIONS]\n# enable: 1\nenable: {value}\n")
+    config = without_passwords("#mine\n#novacron:firewall=off\nmemory: 64\n[snapshot]\n")
+    definition = proxmox_config.with_firewall_state(config, is_enabled=proxmox.is_firewall_enabled("101"))
+    assert proxmox_config.may_have_firewall(definition) == is_enabled
+    assert proxmox_config.user_notes(definition) == "mine"

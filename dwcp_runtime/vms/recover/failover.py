@@ -75,6 +75,8 @@ class RestoreState:
     """The time with which the recovery point was selected."""
     skipped: Mapping[str, str] = field(default_factory=dict)
     """The newer recovery points that were damaged, each with its damage."""
+    disconnected: tuple[str, ...] = ()
+    """The isolation that was not restored, for each network interface that was disconnected because of it."""
 
 
 class VmStorage:
@@ -174,6 +176,8 @@ class FailoverResult:
     """The reason for a failure."""
     uncommitted: bool = False
     """True if the VM was restored although the region could not record its failover."""
+    disconnected: tuple[str, ...] = ()
+    """As in `RestoreState`, until the user has connected the interfaces."""
 
     @property
     def vm(self) -> BootOrderVm:
@@ -181,7 +185,7 @@ class FailoverResult:
 
     @property
     def is_as_requested(self) -> bool:
-        return self.state != "failed" and not self.selection.skipped
+        return self.state != "failed" and not self.selection.skipped and not self.disconnected
 
 
 class VmFailover:
@@ -289,6 +293,7 @@ class VmFailover:
             autostart=bool(autostart(await self._region.record(self.vm.name, point))),
             point_in_time=limit if isinstance(limit, datetime) else None,
             skipped=dict(self.selection.skipped),
+            disconnected=script.disconnected,
         )
         self._storage.write(restore_state)
         result = await script_runner.run(script.commands, lock=lock, until=script_runner.Stage.DEFINED)
@@ -308,12 +313,14 @@ class VmFailover:
             # Commit first, because the region knows whether the VM has failed over elsewhere since.
             was_committed = _is_committed(self.vm, domain)
             is_committed = was_committed or await self._commit(domain, restore_state)
+            disconnected = restore_state.disconnected if restore_state and domain.has_link_down else ()
             if is_new and self._options.leaves_off(self.selection):
                 return FailoverResult(
                     selection=self.selection,
                     state="stopped",
                     download_seconds=self.download_seconds,
                     uncommitted=not is_committed,
+                    disconnected=disconnected,
                 )
             autostarts = (
                 restore_state is not None
@@ -341,6 +348,7 @@ class VmFailover:
             boot_seconds=boot_seconds,
             responder=responder,
             uncommitted=not is_committed,
+            disconnected=disconnected,
         )
 
     async def _commit(self, domain: Domain, restore_state: RestoreState | None) -> bool:

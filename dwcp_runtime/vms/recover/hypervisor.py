@@ -39,6 +39,11 @@ class Domain:
     is_paused: bool = False
     definition: str
 
+    @property
+    def has_link_down(self) -> bool:
+        root = ElementTree.fromstring(self.definition)
+        return root.find("devices/interface/link[@state='down']") is not None
+
 
 async def list_domains() -> list[Domain]:
     """Return all domains of this host. Raises RetryableError or PermanentError."""

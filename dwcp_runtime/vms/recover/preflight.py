@@ -146,7 +146,8 @@ async def _missing_prerequisites(
                 # The scripts of older regions leave the domain XML behind.
                 (directory / f"{encode_vm_name(vm)}.xml").unlink(missing_ok=True)
                 directory.rmdir()
-    return () if result.succeeded else result.missing or (result.message,)
+    missing = () if result.succeeded else result.missing or (result.message,)
+    return (*missing, *script.disconnected)
 
 
 def _free_memory() -> int:

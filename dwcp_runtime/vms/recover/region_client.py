@@ -48,6 +48,7 @@ from dwcp_runtime.vms.recovery_points.point_times import PointTimes
 from dwcp_runtime.vms.recovery_points.record import MAX_STATE_BYTES, POINT_NAME_PATTERN, Record, RecordError
 from dwcp_runtime.vms.recovery_points.state_files import state_file
 from dwcp_runtime.vms.recovery_points.store_layout import INACCESSIBLE, disk_file, thin_file
+from dwcp_runtime.vms.start import isolation
 from dwcp_runtime.vms.start.api_requests import RETRY_DELAY_SECONDS
 from dwcp_runtime.vms.start.start_script import UNVERIFIED_PREFIX
 from dwcp_runtime.vms.start.targets import Hypervisor
@@ -72,6 +73,11 @@ class StartScript:
     differences: tuple[Difference, ...] = ()
     lost: tuple[str, ...] = ()
     """The parts of the source VM's configuration that are not restored."""
+
+    @property
+    def disconnected(self) -> tuple[str, ...]:
+        """The entries of `lost` because of which the script disconnects a network interface."""
+        return tuple(each for each in self.lost if each.startswith(isolation.LOST_PREFIX))
 
 
 @dataclass(frozen=True, kw_only=True)

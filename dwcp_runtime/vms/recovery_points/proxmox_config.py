@@ -25,6 +25,8 @@ _FALSE: Final = ("0", "off", "no", "false")
 _IDENTITY_PREFIX: Final = "novacron:machine="
 _IDENTITY_TAG: Final = re.compile(rf"{_IDENTITY_PREFIX}([0-9a-f-]{{36}})@(\d+)")
 
+_FIREWALL_PREFIX: Final = "novacron:firewall="
+
 
 def strip_sections(text: str) -> str:
     """Return the configuration without its sections for pending changes and snapshots."""
@@ -48,6 +50,19 @@ def user_notes(text: str) -> str:
 def identity_tag(uuid: str) -> str:
     """Return the line in a VM's notes that pins its UUID. The caller must append the VM ID."""
     return f"{_IDENTITY_PREFIX}{uuid}@"
+
+
+def with_firewall_state(text: str, *, is_enabled: bool) -> str:
+    """Append a line of notes that says whether the firewall is enabled, which the configuration omits."""
+    return f"{text}#{_FIREWALL_PREFIX}{'on' if is_enabled else 'off'}\n"
+
+
+def may_have_firewall(text: str) -> bool:
+    """Return False only if the source host has recorded that the VM's firewall was disabled.
+
+    The `firewall` flag of an interface does not tell, because the web interface sets it by default.
+    """
+    return notes(text).rpartition("\n")[2] != f"{_FIREWALL_PREFIX}off"
 
 
 def disks(vm_options: Mapping[str, str]) -> tuple[str, ...]:

@@ -11,6 +11,8 @@ import pytest
 
 from dwcp_runtime.vms.hardware import VIRTIO_SCSI, Clock, DefinitionError, SectorSize, StartOverrides
 from dwcp_runtime.vms.start.disks import sharing_lost
+from dwcp_runtime.vms.start.isolation import LOST_PREFIX
+from dwcp_runtime.vms.start.start_script import EXIT_IF_PARTIAL, MARK_PARTIAL
 from dwcp_runtime.vms.start.targets import Hypervisor, drill_hardware, generate_start_script, source_hardware
 from tests.fakes.cross_hypervisor import (
     MAC,
@@ -40,7 +42,9 @@ def target(point, hypervisor):
         assert all(map(check_object, [*volumes, vm]))
         definition, files = json.dumps(vm), {disk.name: disk.name for disk in point.record.disks}
     elif hypervisor is Hypervisor.QEMU:
-        definition = json.dumps(shlex.split(text[text.rindex("\nqemu-") : text.rindex("\n)")]))
+        definition = json.dumps(
+            shlex.split(text[text.rindex("\nqemu-") : text.rindex(f"\n{EXIT_IF_PARTIAL}")])
+        )
         files = {disk.name: disk.name for disk in point.record.disks}
     else:
         options = re.findall(r" --(\w+) ('-set [^']+'|\S+)", text[text.index("qm create") :])
@@ -143,13 +147,45 @@ def test_serial_is_kept_only_if_current_qemu_accepts_it_on_the_bus(hypervisor, b
     assert ("the serial number of disk data" in lost) != is_kept
 
 
+ISOLATED = [
+    # The source, its changes, and the target on which the setting is restored.
+    ("proxmox", {"firewall=off": "firewall=on"}, None),
+    ("proxmox", {"#novacron:firewall=off": ""}, None),
+    ("proxmox", {"firewall=1": "tag=30"}, "proxmox"),
+    ("libvirt", {"<model ": "<filterref filter='clean-traffic'/><model "}, "libvirt"),
+    ("libvirt", {"<model ": "<vlan><tag id='30'/></vlan><model "}, "libvirt"),
+    ("libvirt", {"<model ": "<port isolated='yes'/><model "}, "libvirt"),
+    ("libvirt", {"type='user'>": "type='network'><source network='a' portgroup='b'/>"}, "libvirt"),
+    ("qemu", {"user,id=n": "user,id=n,restrict=on"}, "qemu"),
+]
+
+
 @pytest.mark.parametrize("hypervisor", Hypervisor)
-@pytest.mark.parametrize("firewall", ["0", "1"])
-def test_proxmox_firewall_rules_are_reported_if_an_interface_uses_them(hypervisor, firewall):
-    lost = generate_start_script(
-        hypervisor, source("proxmox", {"firewall=1": f"firewall={firewall}"}), StartOverrides()
-    ).lost
-    assert any(each.startswith("the firewall rules for net0") for each in lost) == (firewall == "1")
+@pytest.mark.parametrize(("kind", "changes", "restored_on"), ISOLATED)
+def test_interface_keeps_its_isolation_or_is_disconnected(hypervisor, kind, changes, restored_on):
+    point = source(kind, changes)
+    script = generate_start_script(hypervisor, point, StartOverrides())
+    (before,), (after,) = source_hardware(point.record).nics, target(point, hypervisor)[0].nics
+    if hypervisor == restored_on:
+        assert (after.isolation, after.is_connected, script.shortfalls) == (before.isolation, True, [])
+    else:
+        assert not after.is_connected
+        assert script.lost[0].startswith(LOST_PREFIX)
+        assert MARK_PARTIAL in script.commands
+
+
+@pytest.mark.parametrize(("kind", "hypervisor"), PAIRS)
+@pytest.mark.parametrize("is_connected", [True, False])
+def test_interface_without_isolation_keeps_its_link_state(kind, hypervisor, is_connected):
+    link_down = {
+        "libvirt": {"<model ": "<link state='down'/><model "},
+        "qemu": {"user,id=n": "hubport,hubid=3,id=n"},
+        "proxmox": {"firewall=1": "link_down=1"},
+        "kubevirt": {'"name": "lan"': '"name": "lan", "state": "down"'},
+    }
+    point = source(kind, {} if is_connected else link_down[kind])
+    assert [each.is_connected for each in target(point, hypervisor)[0].nics] == [is_connected]
+    assert MARK_PARTIAL not in generate_start_script(hypervisor, point, StartOverrides()).commands
 
 
 def sector_sizes(point, hypervisor):

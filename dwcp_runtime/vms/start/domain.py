@@ -52,6 +52,15 @@ _UNIT_BYTES: Final = {
 
 _PORTABLE_NETWORKS: Final = frozenset({"network", "bridge", "direct"})
 
+_ISOLATION: Final = {
+    "filterref": "network filter",
+    "vlan": "VLAN",
+    "source[@portgroup]": "port group",
+    "port[@isolated='yes']": "isolated port",
+    "source[@mode='private']": "private macvtap",
+}
+"""The settings of an interface that restrict its traffic, by their path in its XML."""
+
 _LOOPBACK: Final = frozenset({"127.0.0.1", "::1", "localhost"})
 
 _BUSES: Final = frozenset({"virtio", "scsi", "sata", "ide", "nvme", "usb"})
@@ -503,6 +512,8 @@ def _nic(nic: Element) -> Nic:
         mac=None if mac is None else mac.get("address"),
         model="virtio" if model is None else model.get("type", "virtio"),
         boot_index=_boot_index(nic),
+        isolation=tuple(name for path, name in _ISOLATION.items() if nic.find(path) is not None),
+        is_connected=nic.find("link[@state='down']") is None,
     )
 
 

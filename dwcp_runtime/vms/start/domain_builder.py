@@ -64,6 +64,8 @@ def build(
         if network != "user":
             SubElement(interface, "source", {"network": network})
         SubElement(interface, "model", {"type": nic.closest_model(NIC_MODELS)})
+        if not nic.is_connected:
+            SubElement(interface, "link", {"state": "down"})
         if nic.boot_index is not None:
             SubElement(interface, "boot", {"order": str(nic.boot_index)})
     SubElement(devices, "serial", {"type": "pty"})

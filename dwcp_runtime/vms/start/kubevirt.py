@@ -21,6 +21,7 @@ from dwcp_runtime.vms.hardware import (
 from dwcp_runtime.vms.recovery_points.store_layout import thin_file
 from dwcp_runtime.vms.start.clock import fit_clock
 from dwcp_runtime.vms.start.disks import DiskSupport, fit_disks
+from dwcp_runtime.vms.start.isolation import disconnect_isolated
 from dwcp_runtime.vms.start.ownership import digest
 from dwcp_runtime.vms.start.start_script import (
     KERNEL_LOST,
@@ -65,6 +66,7 @@ def generate(point: RemotePoint, hardware: Hardware, overrides: StartOverrides) 
         script.lost.append("all network interfaces except the first")
     hardware = fit_disks(hardware, _DISKS, script.lost)
     hardware = fit_clock(hardware, script.lost, has_local_time=False, has_time_zones=True)
+    hardware = disconnect_isolated(hardware, script)
     if len({object_name(disk.name) for disk in hardware.disks}) < len(hardware.disks):
         raise DefinitionError("the VM configuration has disks that would get the same name in Kubernetes")
     if hardware.uefi and hardware.secure_boot:
@@ -231,6 +233,7 @@ def _virtual_machine(
                     "model": nic.closest_model(_NIC_MODELS),
                     "masquerade" if overrides.network is None else "bridge": {},
                     **({} if nic.mac is None else {"macAddress": nic.mac}),
+                    **({} if nic.is_connected else {"state": "down"}),
                     **({} if nic.boot_index is None else {"bootOrder": nic.boot_index}),
                 }
                 for number, nic in enumerate(hardware.nics)

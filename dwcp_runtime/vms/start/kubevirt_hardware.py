@@ -67,6 +67,7 @@ class _Interface(_Part, frozen=True):
     name: str
     mac_address: str | None = None
     model: str | None = None
+    state: str = ""
     boot_order: _Count | None = None
 
 
@@ -175,6 +176,7 @@ def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
                 mac=each.mac_address,
                 model=each.model or "virtio",
                 boot_index=each.boot_order,
+                is_connected=each.state not in ("down", "absent"),
             )
             for each in domain.devices.interfaces
         ),

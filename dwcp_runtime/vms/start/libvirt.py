@@ -23,6 +23,7 @@ from dwcp_runtime.vms.start import domain, domain_builder, firmware_state, insta
 from dwcp_runtime.vms.start.autostart import restore_autostart
 from dwcp_runtime.vms.start.clock import fit_clock
 from dwcp_runtime.vms.start.disks import fit_disks
+from dwcp_runtime.vms.start.isolation import disconnect_isolated
 from dwcp_runtime.vms.start.start_script import (
     EXIT_BEFORE_START,
     OTHER_SETTINGS_LOST,
@@ -68,6 +69,7 @@ def target_domain(
         hardware = replace(hardware, boot=hardware.boot and hardware.boot.relocated(f"{directory}/"))
         hardware = fit_disks(hardware, domain_builder.DISKS, script.lost)
         hardware = fit_clock(hardware, script.lost, has_local_time=True, has_time_zones=True)
+        hardware = disconnect_isolated(hardware, script)
         text = domain_builder.build(
             record.vm, hardware, directory, overrides, has_variables=NVRAM in state_files
         )
@@ -246,6 +248,9 @@ def host_checks(uuid: str, definition: str, file: str) -> Iterator[str]:
         yield from _platform_checks(root.get("type", "kvm"), system, file)
     for source in root.iterfind("devices/interface/source"):
         yield from _network_checks(source)
+    for name in (each.attrib["filter"] for each in root.iterfind("devices/interface/filterref[@filter]")):
+        message = shlex.quote(f"the network filter {name}: create it with `virsh nwfilter-define`")
+        yield f"virsh nwfilter-dumpxml --nwfilter {shlex.quote(name)} > /dev/null 2>&1 || lacks {message}"
     if root.find("devices/tpm") is not None:
         message = shlex.quote("a TPM emulator: install swtpm and swtpm-tools")
         yield f"can | grep -q '<value>emulator</value>' || lacks {message}"

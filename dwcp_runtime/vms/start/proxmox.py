@@ -31,13 +31,13 @@ from dwcp_runtime.vms.qemu_options import (
     parse_properties,
 )
 from dwcp_runtime.vms.recovery_points import proxmox_config
-from dwcp_runtime.vms.recovery_points.record import Record
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM, state_file
 from dwcp_runtime.vms.recovery_points.store_layout import thin_file
 from dwcp_runtime.vms.start import firmware_state, ownership, proxmox_script
 from dwcp_runtime.vms.start.autostart import PROXMOX_TRUE, restore_autostart
 from dwcp_runtime.vms.start.clock import fit_clock
 from dwcp_runtime.vms.start.disks import IDE_PORTS, SATA_PORTS, DiskSupport, fit_disks
+from dwcp_runtime.vms.start.isolation import disconnect_isolated, report_disconnected
 from dwcp_runtime.vms.start.qemu_hardware import read_clock, read_kernel_boot
 from dwcp_runtime.vms.start.qemu_sectors import DISK_DRIVERS, read_sector_options, set_options
 from dwcp_runtime.vms.start.start_script import (
@@ -70,6 +70,9 @@ _VOLUME: Final = re.compile(r"([A-Za-z][A-Za-z0-9._-]{0,99}):")
 _NET: Final = re.compile(r"net[0-9]{1,3}")
 _PROPERTY: Final = re.compile(r"[A-Za-z0-9%_.:;+-]*")
 """Proxmox VE cannot escape a comma, which would begin another property."""
+
+_FIREWALL: Final = "firewall rules"
+"""They are stored in /etc/pve/firewall, and can refer to the cluster's groups, aliases and IP sets."""
 
 _DEFAULT_CPU: Final = "host"
 
@@ -124,6 +127,7 @@ def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
     qemu_options = _qemu_options(vm_options)
     sector_sizes = _sector_sizes(qemu_options, disks)
     order = {name: index for index, name in enumerate(_boot_order(vm_options))}
+    has_firewall = proxmox_config.may_have_firewall(definition)
     controllers = {scsihw: name for name, scsihw in _SCSIHW.items()}
     return Hardware(
         memory_mib=parse_number(
@@ -151,7 +155,10 @@ def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
             )
             for disk in sorted(disks, key=_attachment_order)
         ),
-        nics=tuple(_nic(vm_options[name], order.get(name)) for name in _nic_names(vm_options)),
+        nics=tuple(
+            _nic(vm_options[name], order.get(name), has_firewall=has_firewall)
+            for name in _nic_names(vm_options)
+        ),
         boot=read_kernel_boot(qemu_options),
     )
 
@@ -210,18 +217,6 @@ def _boot_order(vm_options: Mapping[str, str]) -> list[str]:
     ]
 
 
-def firewall_lost(record: Record) -> list[str]:
-    """Name the firewall rules of a VM from Proxmox VE, which are stored outside of its configuration."""
-    vm_options = proxmox_config.options(record.definition)
-    names = [
-        name
-        for name in _nic_names(vm_options)
-        if parse_properties(vm_options[name]).get("firewall") in PROXMOX_TRUE
-    ]
-    path = f"/etc/pve/firewall/{record.vm}.fw"
-    return [f"the firewall rules for {', '.join(names)} ({path} on the source)"] if names else []
-
-
 def _options(definition: str, disks: Sequence[str]) -> Mapping[str, str]:
     vm_options = proxmox_config.options(definition)
     if unknown := set(disks) - set(proxmox_config.disks(vm_options)):
@@ -229,12 +224,23 @@ def _options(definition: str, disks: Sequence[str]) -> Mapping[str, str]:
     return vm_options
 
 
-def _nic(value: str, boot_index: int | None) -> Nic:
+def _nic(value: str, boot_index: int | None, *, has_firewall: bool) -> Nic:
     """Parse a `net` option. The model and MAC address come first: `virtio=BC:24:11:00:00:01,bridge=vmbr0`."""
     properties = parse_properties(value)
     model, mac = next(iter(properties.items()), ("", ""))
-    network = f"bridge {properties.get('bridge', 'none')}"
-    return Nic(network=network, mac=mac or None, model=model, boot_index=boot_index)
+    firewall = [_FIREWALL] if has_firewall and _is_set(properties, "firewall") else []
+    return Nic(
+        network=f"bridge {properties.get('bridge', 'none')}",
+        mac=mac or None,
+        model=model,
+        boot_index=boot_index,
+        isolation=(*firewall, *(f"VLAN {properties[key]}" for key in ("tag", "trunks") if key in properties)),
+        is_connected=not _is_set(properties, "link_down"),
+    )
+
+
+def _is_set(properties: Mapping[str, str], key: str) -> bool:
+    return properties.get(key, "").lower() in PROXMOX_TRUE
 
 
 def _properties(name: str, properties: Mapping[str, str], script: StartScript) -> dict[str, str]:
@@ -261,6 +267,7 @@ def adapt(point: RemotePoint, overrides: StartOverrides, script: StartScript) ->
     names = [disk.name for disk in point.record.disks]
     vm_options = _options(point.record.definition, names)
     config = TargetConfig(options={}, disks={}, efi_storage=None, boot=[])
+    has_firewall = proxmox_config.may_have_firewall(point.record.definition)
     all_disks = set(proxmox_config.disks(vm_options))
     for name, value in vm_options.items():
         if name in names:
@@ -287,6 +294,9 @@ def adapt(point: RemotePoint, overrides: StartOverrides, script: StartScript) ->
             source_bridge = nic.get("bridge", DEFAULT_BRIDGE)
             nic["bridge"] = bridge = overrides.network or source_bridge
             config.bridges.add(bridge)
+            if has_firewall and _is_set(nic, "firewall"):
+                nic["link_down"] = "1"
+                report_disconnected(name, (_FIREWALL,), script)
             config.options[name] = format_properties(nic)
             script.add_difference(
                 "network", source=f"bridge {source_bridge}", target=f"bridge {bridge}", hint="&network=BRIDGE"
@@ -369,6 +379,7 @@ def _from_hardware(
     cpu_model = overrides.cpu_model or _DEFAULT_CPU
     hardware = fit_disks(hardware, _DISKS, script.lost)
     hardware = fit_clock(hardware, script.lost, has_local_time=True, has_time_zones=False)
+    hardware = disconnect_isolated(hardware, script)
     if len(hardware.nics) > _MAX_NICS:
         raise DefinitionError(f"the VM configuration has more than {_MAX_NICS} network interfaces")
     controller = next((disk.scsi_controller for disk in hardware.disks if disk.bus == "scsi"), VIRTIO_SCSI)
@@ -400,7 +411,8 @@ def _from_hardware(
     order: dict[str, int | None] = {}
     for index, nic in enumerate(hardware.nics):
         mac = "" if nic.mac is None else f",macaddr={nic.mac}"
-        options[f"net{index}"] = f"{nic.closest_model(_NIC_MODELS)}{mac},bridge={bridge}"
+        link = "" if nic.is_connected else ",link_down=1"
+        options[f"net{index}"] = f"{nic.closest_model(_NIC_MODELS)}{mac},bridge={bridge}{link}"
         order[f"net{index}"] = nic.boot_index
     used: Counter[str] = Counter()
     disks, sector_sizes = {}, {}

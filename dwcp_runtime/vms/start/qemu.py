@@ -23,6 +23,7 @@ from dwcp_runtime.vms.start import firmware_state, ownership, qemu_drives
 from dwcp_runtime.vms.start.autostart import autostart
 from dwcp_runtime.vms.start.clock import fit_clock
 from dwcp_runtime.vms.start.disks import fit_disks
+from dwcp_runtime.vms.start.isolation import disconnect_isolated
 from dwcp_runtime.vms.start.libvirt import unversioned_machine_type
 from dwcp_runtime.vms.start.qemu_allowlist import NETWORK_KEYS, NIC_KEYS, OptionFilter
 from dwcp_runtime.vms.start.qemu_builder import DISKS, build_command, find_uefi_variables, needed_files
@@ -165,6 +166,7 @@ def generate(point: RemotePoint, hardware: Hardware | None, overrides: StartOver
             replace(hardware, boot=hardware.boot and hardware.boot.relocated("")), DISKS, script.lost
         )
         hardware = fit_clock(hardware, script.lost, has_local_time=True, has_time_zones=False)
+        hardware = disconnect_isolated(hardware, script)
         variables = find_uefi_variables(record, NVRAM_FILE)
         groups = list(build_command(record.vm, hardware, overrides, variables=variables))
         if TPM in point.state:

@@ -139,6 +139,9 @@ def build_command(
         yield ["-device", format_properties(keys | sector_properties(disk.sector_size), "driver")]
     for number, nic in enumerate(hardware.nics):
         backend = _bridge_or_user(overrides.network) if network is None else network(number)
+        if network is None and not nic.is_connected:
+            # The command line cannot set a link down. A hub without other ports has the same effect.
+            backend = {"type": "hubport", "hubid": str(number)}
         model = nic.closest_model({*NIC_MODELS, "virtio-net-device"})
         nic_device = {"driver": "virtio-net-pci" if model == "virtio" else model, "netdev": f"net{number}"}
         mac = {} if nic.mac is None else {"mac": nic.mac}

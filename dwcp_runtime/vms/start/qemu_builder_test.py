@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from dwcp_runtime.vms.hardware import StartOverrides
+from dwcp_runtime.vms.start.start_script import EXIT_IF_PARTIAL
 from dwcp_runtime.vms.start.targets import Hypervisor, generate_start_script
 from tests.fakes.cross_hypervisor import SOURCES, source, with_sector_size
 from tests.fakes.vm_configs import remote_point
@@ -34,6 +35,7 @@ def kubevirt(bus):
 CASES = {
     **{f"kubevirt {bus}": kubevirt(bus) for bus in ("virtio", "scsi", "sata", "usb")},
     "proxmox lsi": source("proxmox", {"virtio-scsi-single": "lsi", "q35": "pc"}),
+    "proxmox disconnected": source("proxmox", {"firewall=1": "tag=30"}),
     "libvirt ide": source("libvirt", {"bus='scsi'": "bus='ide'", "pc-q35-6.2": "pc"}),
     "libvirt nvme": source("libvirt", {"bus='scsi'": "bus='nvme'"}),
 }
@@ -41,7 +43,7 @@ CASES = {
 
 def qemu_command(point):
     script = "\n".join(generate_start_script(Hypervisor.QEMU, point, StartOverrides()).commands)
-    command = script[script.rindex("\nqemu-") + 1 : script.rindex("\n)")]
+    command = script[script.rindex("\nqemu-") + 1 : script.rindex(f"\n{EXIT_IF_PARTIAL}")]
     # Nested virtualization can run a BIOS far more slowly than emulation does.
     return command.replace("-accel kvm ", "")
 

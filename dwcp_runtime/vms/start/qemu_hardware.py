@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import count, islice
 from typing import Final
@@ -183,21 +184,30 @@ def _with_fallback_boot(disks: list[HardDisk], devices: Sequence[Mapping[str, st
 def _nics(options: Sequence[Option], devices: Sequence[Mapping[str, str]]) -> Iterator[Nic]:
     networks = [option.properties("type") for option in options if option.name == "netdev"]
     netdevs = {properties.get("id"): properties for properties in networks}
+    # A hub leads somewhere if it has a second port or a backend. `-net` attaches its backends to hub 0.
+    ports = [each for each in networks if each.get("type") == "hubport"]
+    counts = Counter(each.get("hubid", "") for each in ports)
+    hubs = {each.get("hubid", "") for each in ports if "netdev" in each or counts[each.get("hubid", "")] > 1}
+    hubs |= {"0" for option in options if option.name == "net"}
     for properties in devices:
         if "netdev" in properties:
-            yield _nic(netdevs.get(properties["netdev"], {}), properties, properties.get("driver", ""))
+            yield _nic(netdevs.get(properties["netdev"], {}), properties, properties.get("driver", ""), hubs)
     for option in options:
         if option.name == "nic" and option.value != "none":
             properties = option.properties("type")
-            yield _nic(properties, properties, properties.get("model", "e1000"))
+            yield _nic(properties, properties, properties.get("model", "e1000"), hubs)
 
 
-def _nic(network: Mapping[str, str], device: Mapping[str, str], driver: str) -> Nic:
+def _nic(
+    network: Mapping[str, str], device: Mapping[str, str], driver: str, shared_hubs: Collection[str]
+) -> Nic:
     return Nic(
         network=" ".join(shorten(network[key]) for key in ("type", "br", "ifname") if key in network),
         mac=device.get("mac"),
         model="virtio" if driver.startswith("virtio") else driver,
         boot_index=_boot_index(device),
+        isolation=("restrict=on",) if network.get("restrict") in ENABLED else (),
+        is_connected=network.get("type") != "hubport" or network.get("hubid") in shared_hubs,
     )
 
 

@@ -54,6 +54,8 @@ _REPLACE_UNVERIFIED: Final = "Replace an unverified download of another recovery
 MARK_PARTIAL: Final = "partial=yes"
 """Lets the script finish, but with exit code 8, because the result is not the requested one."""
 
+EXIT_IF_PARTIAL: Final = '[ -z "$partial" ] || exit 8'
+
 _HEREDOC_END: Final = "END_OF_FILE"
 
 EXIT_AFTER_CHECKS: Final = '[ "${UNTIL-}" != looked ] || exit 0'
@@ -129,7 +131,7 @@ class RemotePoint:
             *api_requests.functions(),
             "partial=",
             *lines,
-            '[ -z "$partial" ] || exit 8',
+            EXIT_IF_PARTIAL,
             ")",
         ]
 

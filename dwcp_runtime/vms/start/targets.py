@@ -53,8 +53,6 @@ def generate_start_script(target: Hypervisor, point: RemotePoint, overrides: Sta
         # For libvirt, adapting the domain XML already reports each dropped disk.
         script.lost += [f"disk {each} (not replicated)" for each in excluded_disks(point.record)]
     script.lost += [f"the encryption of disk {each.name}" for each in point.record.disks if each.encrypted]
-    if point.record.hypervisor == Hypervisor.PROXMOX:
-        script.lost += proxmox.firewall_lost(point.record)
     script.lost = [shorten(each) for each in dict.fromkeys([*script.shortfalls, *script.lost])]
     if any("\0" in line for line in script.commands):
         # A shell drops the character, so the script would not mean what was checked.

@@ -9,7 +9,7 @@ import pytest
 
 from dwcp_runtime.vms.hardware import DefinitionError, StartOverrides
 from dwcp_runtime.vms.recovery_points.record import StateFile
-from dwcp_runtime.vms.start.start_script import VARIABLES_LOST, comment
+from dwcp_runtime.vms.start.start_script import EXIT_IF_PARTIAL, VARIABLES_LOST, comment
 from dwcp_runtime.vms.start.targets import Hypervisor, generate_start_script, source_hardware
 from tests.fakes.vm_configs import KUBEVIRT, LIBVIRT, PROXMOX, remote_point
 
@@ -24,7 +24,7 @@ def qemu_argv(definition, *disks, **overrides):
             Hypervisor.QEMU, remote_point(definition, *disks), StartOverrides(**overrides)
         ).commands
     )
-    command = text[text.rindex("\nqemu-") + 1 : text.rindex("\n)")]
+    command = text[text.rindex("\nqemu-") + 1 : text.rindex(f"\n{EXIT_IF_PARTIAL}")]
     printed = subprocess.run(["sh", "-c", f"printf '%s\\n' {command}"], capture_output=True, text=True)
     return printed.stdout.splitlines()
 
@@ -167,7 +167,7 @@ EXPECTED_TEXT = {
         "-m 2048 -smp 4",
         "-machine q35",
         "-device scsi-hd,drive=disk-",
-        "-netdev user,id=net0",
+        "netdev=net0",
     ),
     Hypervisor.LIBVIRT: ('<memory unit="MiB">2048<', "<vcpu>4<", 'machine="q35"', 'dev="sda" bus="scsi"'),
     Hypervisor.KUBEVIRT: ('"guest": "2048Mi"', '"cores": 4', '"bus": "scsi"'),
