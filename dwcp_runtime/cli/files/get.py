@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final
 from charts_py.contract import path_checks
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.program.wording import format_size
 from dwcp_runtime.cli.shared import (
     console,
     exit_codes,
@@ -27,7 +28,6 @@ from dwcp_runtime.cli.shared import (
     watched_transfer,
 )
 from dwcp_runtime.cli.shared.program import add_options, run_async, user_errors
-from dwcp_runtime.cli.shared.quantities import format_size
 from dwcp_runtime.cli.shared.target import parse_source
 from dwcp_runtime.transport.connection.channel import describe_os_error
 from dwcp_runtime.transport.connection.dial import Dial

@@ -16,8 +16,9 @@ from typing import Any, NamedTuple
 
 from charts_py.contract import path_checks
 from charts_py.contract.program.terminal import escape_line
+from charts_py.contract.program.wording import format_size
 from dwcp_runtime.cli.shared import console, exit_codes, target, transfer_options, watched_transfer
-from dwcp_runtime.cli.shared.quantities import format_duration, format_size
+from dwcp_runtime.cli.shared.quantities import format_duration
 from dwcp_runtime.transport import removal
 from dwcp_runtime.transport.bundle import Entry
 from dwcp_runtime.transport.connection.dial import Dial

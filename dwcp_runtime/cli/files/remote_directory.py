@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any
 
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.terminal import escape_line
+from charts_py.contract.program.wording import format_size
 from dwcp_runtime.cli.shared import console, exit_codes, tls_options, transfer_options
 from dwcp_runtime.cli.shared.program import run_async, user_errors
-from dwcp_runtime.cli.shared.quantities import format_size
 from dwcp_runtime.cli.shared.target import parse_receiver, repeated_host_hint, split_location
 from dwcp_runtime.process.options import Address
 from dwcp_runtime.transport.wire.errors import DwcpError

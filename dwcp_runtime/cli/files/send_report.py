@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from charts_py.contract.program.terminal import escape_line
+from charts_py.contract.program.wording import format_size
 from dwcp_runtime.cli.shared import console, progress_line
-from dwcp_runtime.cli.shared.quantities import format_duration, format_size
+from dwcp_runtime.cli.shared.quantities import format_duration
 from dwcp_runtime.transport.progress import State
 
 if TYPE_CHECKING:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 
 from charts_py.contract.durations import SECONDS_PER_UNIT, duration_seconds
-from charts_py.contract.program.wording import format_size as format_size
 
 
 def parse_duration(text: str, *, maximum: float, minimum: float = 0, option: str | None = None) -> float:

@@ -1,6 +1,5 @@
 import pytest
 
-from charts_py.contract.program.wording import format_size
 from dwcp_runtime.cli.shared.quantities import format_duration, parse_duration
 
 
@@ -27,21 +26,6 @@ def test_duration_is_a_number_of_seconds_or_has_units(text, expected):
 def test_invalid_or_out_of_range_duration_is_rejected_with_the_range(text):
     with pytest.raises(ValueError, match="expected a duration from 0s to 1m"):
         parse_duration(text, maximum=60)
-
-
-@pytest.mark.parametrize(
-    ("count", "text"),
-    [
-        (0, "0 B"),
-        (999, "999 B"),
-        (1024, "1 KiB"),
-        (1536, "1.5 KiB"),
-        (1 << 30, "1 GiB"),
-        (5 << 50, "5120 TiB"),
-    ],
-)
-def test_size_is_formatted_with_three_digits_and_a_binary_unit(count, text):
-    assert format_size(count) == text
 
 
 @pytest.mark.parametrize(("seconds", "text"), [(0.4, "0 s"), (59, "59 s"), (185, "3:05"), (7384, "2:03:04")])

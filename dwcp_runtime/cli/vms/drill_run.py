@@ -12,8 +12,9 @@ from pathlib import Path
 from typing import Any
 
 from charts_py.contract.program.terminal import escape_line
+from charts_py.contract.program.wording import format_size
 from dwcp_runtime.cli.shared import console, exit_codes, watched_transfer
-from dwcp_runtime.cli.shared.quantities import format_duration, format_size
+from dwcp_runtime.cli.shared.quantities import format_duration
 from dwcp_runtime.cli.vms import drill_exit_codes
 from dwcp_runtime.vms.errors import (
     DamagedPointError,

@@ -19,9 +19,10 @@ from typing import Any, Final
 from blake3 import blake3
 
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.program.wording import format_size
 from dwcp_runtime.cli.shared import console, exit_codes, progress_line, watched_transfer
 from dwcp_runtime.cli.shared.program import run_async, user_errors
-from dwcp_runtime.cli.shared.quantities import format_duration, format_size
+from dwcp_runtime.cli.shared.quantities import format_duration
 from dwcp_runtime.cli.shared.watched_transfer import notify
 from dwcp_runtime.transport.connection.channel import describe_os_error
 from dwcp_runtime.transport.connection.dial import Dial
