@@ -43,6 +43,7 @@ from dwcp_runtime.process.tls_check import expires_at
 from dwcp_runtime.process.tls_context import CA_BUNDLE, TlsDirectory, TlsFilesError
 from dwcp_runtime.transport.connection.listen import Listener
 from dwcp_runtime.vms.integrity.scrub import Scrubber, ScrubPolicy
+from dwcp_runtime.vms.recovery_points import backup_scope
 
 TICK_INTERVAL_SECONDS: Final = 1.0
 
@@ -215,6 +216,8 @@ class Agent:
                     consequence="the agent has nothing to send until it receives a file; mount a volume "
                     "there or set --data",
                 )
+            elif self.options.store is None:
+                backup_scope.protect(self.options.data)
             outcome = await self._shutdown
             if outcome is not ShutdownOutcome.DRAINED:
                 interrupted = await self.transfers.interrupt(

@@ -244,3 +244,10 @@ async def test_outcome_is_counted_for_transfer_never_observed_while_running(harn
     series = f'{contract.TRANSFERS.name}{{code="no-space",direction="out",outcome="failed"}}'
     assert metric(text, series) == 1
     assert metric(text, f'{contract.WIRE_BYTES.name}{{direction="out",peer="lab-2"}}') == 10
+
+
+async def test_store_without_vms_refuses_a_file_that_would_exclude_them_from_backups(tmp_path):
+    async with running_agent(tmp_path) as harness:
+        assert (await harness.request("PUT", "/files/vm/.kopiaignore", data=b"*"))[0] == 201
+        assert (await harness.request("PUT", "/files/.kopiaignore", data=b"*"))[0] == 409
+    assert not (tmp_path / "data/.kopiaignore").exists()

@@ -14,6 +14,7 @@ from __future__ import annotations
 import logging
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import cache, lru_cache
 from pathlib import Path
 from typing import Final
@@ -27,6 +28,7 @@ from dwcp_runtime.vms.recovery_points.record import POINT_NAME_PATTERN
 from dwcp_runtime.vms.recovery_points.store_layout import (
     DIVERGED_DIR,
     NEXT_DIR,
+    POINTS_DIR,
     StoredPoint,
     list_points,
     select_newest,
@@ -44,11 +46,18 @@ _RECEIVER_PATTERNS: Final = ("/incoming/", "/uploads/")
 _log = logs.logger("points")
 
 
+def protect(store_dir: Path) -> None:
+    """Make the receiver refuse files that could exclude VMs from the backup, even before it has a VM."""
+    # A full or read-only volume accepts no such file either.
+    with suppress(OSError):
+        (store_dir / POINTS_DIR).mkdir(mode=0o755, exist_ok=True)
+
+
 def update(store_dir: Path, vm: str) -> None:
     """Rewrite the ignore files that are out of date, and log a failure. Call it under `lock_store`."""
     try:
         for name in BACKUP_CONTROL_FILES:
-            # The receiver accepts such a file until it has its first VM.
+            # `dwcp receive` accepts such a file until it has its first VM, as earlier replica stores did.
             if path_checks.is_file(store_dir / name):
                 _log_exclusion_once(store_dir / name)
         for path, content in outdated_files(store_dir, vm).items():
