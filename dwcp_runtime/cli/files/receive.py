@@ -68,8 +68,8 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
                 f"{ports.DWCP_TRANSPORT.number} on all addresses; with --insecure, on 127.0.0.1)"
             ),
             "--readable": (
-                "let every allowed sender also read, list and delete all files in DIR, with `dwcp get`, "
-                "`ls`, `rm`, `check` and `send --delete`"
+                "let every allowed sender also read, list and delete the files in DIR, with `dwcp get`, "
+                "`ls`, `rm`, `check` and `send --delete`. This never includes recovery points"
             ),
             "--write-devices": (
                 "write to a block device if a name resolves to one, for example through a symlink in DIR. "
