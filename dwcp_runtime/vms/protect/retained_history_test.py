@@ -90,16 +90,6 @@ async def test_sender_reports_its_earlier_settings_to_a_store_that_does_not_fill
     assert source.settings == (1000, 60)
 
 
-@pytest.mark.parametrize(
-    ("sent", "stored"), [((24, None), (1000, 5)), ((3, None), (3, 5)), ((24, 60), (24, 60))]
-)
-async def test_older_senders_manual_sync_keeps_the_stored_values(source, tmp_path, sent, stored):
-    older = RecordSender(source.ends, tmp_path / "older")
-    await older.send("web-1", keep=1000, every_seconds=5)
-    await older.send("web-1", keep=sent[0], every_seconds=sent[1])
-    assert source.settings == stored
-
-
 def test_current_side_does_not_take_the_settings_of_the_old_source(tmp_path):
     store = PointStore(tmp_path)
     store.seal(0, keep=1000)

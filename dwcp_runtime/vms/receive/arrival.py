@@ -13,7 +13,6 @@ from typing import Final
 
 import msgspec
 
-from charts_py.contract import path_checks
 from dwcp_runtime.encoding.block_digest import DIGEST_BYTES
 from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
 from dwcp_runtime.process import logs
@@ -124,16 +123,7 @@ class RecoveryPointHandler:
         In a split brain, the old source may take hours to send a disk, and must not block the new one.
         """
         _parse_part(name)
-        shared_stage = stage_path(directory, name)
-        if self.owner is None:
-            return shared_stage
-        host_stage = stage_path(directory, f"{name}@{self.owner.name}")
-        if not path_checks.exists(host_stage.with_suffix(".journal")):
-            # Earlier releases had one stage for all hosts. Adopt it so that the transfer resumes.
-            for suffix in (".part", ".journal"):
-                with suppress(FileNotFoundError):
-                    shared_stage.with_suffix(suffix).rename(host_stage.with_suffix(suffix))
-        return host_stage
+        return stage_path(directory, name if self.owner is None else f"{name}@{self.owner.name}")
 
     def target(self, directory: Path, name: str, done: Path) -> TargetFile:
         """Return the file's target. Raises OSError or DwcpError if the volume or the quota is full."""
@@ -154,7 +144,6 @@ class RecoveryPointHandler:
                 done,
                 part,
                 sent_as=self._sent_as.get(part.vm, part.vm),
-                reports_cost=self._retention is not None,
             )
         _last_disk_started[directory, part.vm] = datetime.now(UTC)
         return _DiskTarget(directory, name.split("/"), done, part)
@@ -349,12 +338,9 @@ class _RecordTarget(TargetFile):
         part: IncomingPart,
         *,
         sent_as: str,
-        reports_cost: bool,
     ) -> None:
         super().__init__(directory, parts, done)
         self._root, self._vm, self._sent_as = directory, part.vm, sent_as
-        self._reports_cost = reports_cost
-        """False for older senders, which take every outcome to mean that the recovery point has diverged."""
 
     def publish(self, part: Path, file: int, mode: int, journal: Journal, digests: DigestTable) -> None:
         """Store the record and seal the recovery point.
@@ -394,7 +380,7 @@ class _RecordTarget(TargetFile):
             logs.event(_log, "clocks-disagree", level=logging.WARNING, vm=self._vm, problem=problem)
         if point_dir.parent.name == DIVERGED_DIR:
             self.outcomes = [(0, Outcome.REFUSED, _DIVERGED_DETAIL)]
-        elif self._reports_cost or "keep" in (point_record.omitted or ()):
+        else:
             cost = retention_cost(self._root, stored_now)
             if cost is not None and (not stored or not cost.fits):
                 self.outcomes = [(0, Outcome.CHANGED, cost.encode())]

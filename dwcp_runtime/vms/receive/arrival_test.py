@@ -1,18 +1,13 @@
 import asyncio
 import os
-from contextlib import closing
 
 import pytest
 
-from dwcp_runtime.encoding.block_digest import digest
 from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.encoding.file_blocks import file_digests
 from dwcp_runtime.transport.progress import State
-from dwcp_runtime.transport.receive.staging import Staging
 from dwcp_runtime.transport.wire.errors import ErrorCode
-from dwcp_runtime.transport.wire.frames import Open
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from dwcp_runtime.vms.receive.arrival import RecoveryPointHandler
 from dwcp_runtime.vms.recovery_points import reflink
 from dwcp_runtime.vms.recovery_points.identity import owner_of
 from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point, list_points, name_to_send
@@ -141,15 +136,3 @@ async def test_sender_limited_to_recovery_points_cannot_store_files_or_directori
             result = await ends.send(image(tmp_path / "disk.img", 5), "disk.img", is_bundle=is_bundle)
             assert result.code == ErrorCode.UNAUTHORISED.label
         assert {name.split("/")[0] for name in ends.received_files()} == {"recovery-points"}
-
-
-def test_transfer_staged_by_an_earlier_release_resumes(tmp_path):
-    """Earlier releases used one stage for all hosts that send the same VM."""
-    name, block = name_to_send("web-1", "vda"), random_bytes(MIN_BLOCK)
-    request = Open(transfer=b"t" * 16, name=name, size=3 * MIN_BLOCK, block_size=MIN_BLOCK, mode=0o600)
-    with closing(Staging.open(tmp_path, request, point_handler=RecoveryPointHandler(None))) as before:
-        before.store(0, memoryview(block), digest(block))
-        before.sync()
-    handler = RecoveryPointHandler(owner_of("kvm-1", ["kvm-1"], ()))
-    with closing(Staging.open(tmp_path, request, point_handler=handler)) as after:
-        assert after.block_map.durable_blocks == 1

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from dwcp_runtime.vms.recovery_points.limits import DEFAULT_KEEP, clamp_keep
+from dwcp_runtime.vms.recovery_points.limits import clamp_keep
 from dwcp_runtime.vms.recovery_points.record import Record
 from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint
 
@@ -20,11 +20,7 @@ def fill_in(record: Record, points: Sequence[StoredPoint], *, diverged: bool) ->
         return record
     stored = own_side[-1].record
     keep, interval = record.keep, record.every_seconds
-    if record.omitted is None:
-        # Senders up to 3.1.0 report the default as if it had been specified. Only `--once` has no interval.
-        if interval is None and keep == DEFAULT_KEEP:
-            keep = max(keep, stored.keep)
-    elif "keep" in record.omitted:
+    if "keep" in (record.omitted or ()):
         keep = stored.keep
     if interval is None or "every_seconds" in (record.omitted or ()):
         interval = stored.every_seconds or interval

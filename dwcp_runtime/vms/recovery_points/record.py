@@ -115,7 +115,7 @@ class Record:
     """Whether libvirt starts the VM when its host boots. None: unknown, or not a libvirt VM."""
     omitted: tuple[str, ...] | None = None
     """Which of `keep` and `every_seconds` the user did not specify. The receiver replaces them with the
-    values of the previous recovery point. None: the sender is too old to report this."""
+    values of the previous recovery point. None in records from before release 3.2.0."""
 
     @property
     def point_name(self) -> str:
