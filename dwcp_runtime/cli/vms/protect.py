@@ -111,8 +111,9 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
             f"(default: {DEFAULT_INTERVAL}). With --once, pass the interval at which you run the command, so "
             "that the receiver reports a missed run as overdue. If you omit it, the VM keeps its current RPO",
             "--keep N": (
-                "number of recent recovery points to retain, in addition to the receiver's own retention "
-                f"policy (default: the VM's current value, or {DEFAULT_KEEP} for a new VM)"
+                "number of recent recovery points to retain. The receiver also keeps its own history, by "
+                "default one per day for a week. Without reflinks, these seven count towards N "
+                f"(default: the VM's current value, or {DEFAULT_KEEP} for a new VM)"
             ),
             "--once": (
                 "create one recovery point and exit, for example from cron. With --all, create one per VM "

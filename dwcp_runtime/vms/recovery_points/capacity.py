@@ -7,7 +7,7 @@ import os
 import shutil
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import astuple, dataclass
+from dataclasses import astuple, dataclass, replace
 from pathlib import Path
 
 import msgspec
@@ -42,7 +42,8 @@ class RetentionCost:
     point_bytes: int
     """Space that the latest recovery point takes."""
     keep: int
-    """Latest recovery points: those that the sender asks for, less those that cover the week by default."""
+    """Recovery points that the sender asks for. Those of the default week count as `history` instead if they
+    do not fit, because no `--keep` can lower them."""
     history: int
     """Additional recovery points that the store's own retention policy can keep."""
     available_bytes: int
@@ -59,7 +60,7 @@ class RetentionCost:
 
     @property
     def max_keep(self) -> int:
-        """A `--keep` that fits under any policy with this `history`, or 0 if none does."""
+        """The highest `--keep` that fits, or 0 if none does."""
         return max(0, self.available_bytes // max(1, self.point_bytes) - self.history - 1)
 
     def describe(self, size: Callable[[int], str]) -> str:
@@ -113,13 +114,15 @@ def retention_cost(
             policy = effective_policy(store_dir)
             daily = week_points_of(points, policy) if policy.keep_daily is None else policy.keep_daily
             periods = policy.keep_hourly + daily + policy.keep_weekly
-            return RetentionCost(
+            cost = RetentionCost(
                 point_bytes=_allocated_bytes([latest]),
                 keep=latest_count(points, policy, keep=latest.record.keep),
                 history=periods + points_within_min_age(policy, latest.record.every_seconds),
                 available_bytes=volume_usage(store_dir).free
                 + _allocated_bytes((point for point in points if not point.diverged), older),
             )
+            shared = latest.record.keep - cost.keep if cost.max_keep else 0
+            return replace(cost, keep=cost.keep + shared, history=cost.history - shared)
     return None
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from charts_py.contract.settings.dwcp import History
 from dwcp_runtime.vms.receive import reclaim
-from dwcp_runtime.vms.recovery_points import retention
+from dwcp_runtime.vms.recovery_points import capacity, retention
 from dwcp_runtime.vms.recovery_points.capacity import retention_cost
 from dwcp_runtime.vms.recovery_points.lag_reason import overdue_at
 from dwcp_runtime.vms.recovery_points.retention_request import RetentionRequest
@@ -67,6 +67,21 @@ def test_new_vm_has_a_week_of_history_even_with_keep_1(store):
 def test_daily_points_count_towards_keep_only_without_reflinks(store, latest):
     store.sync([*days(0, 6), *range(145, 157)], keep=10)
     assert store.hours() == [*days(0, 6), *range(157 - latest, 157)]
+
+
+@pytest.mark.parametrize(
+    ("keep", "copies_that_fit", "expected"),
+    [(24, 25, (24, True, 24)), (24, 13, (24, False, 12)), (24, 8, (24, False, 0)), (1, 9, (8, True, 1))],
+)
+def test_cost_counts_the_week_and_suggests_only_a_keep_that_fits(
+    store, monkeypatch, keep, copies_that_fit, expected
+):
+    store.sync([0], keep=keep)
+    points = list_points(store.directory, "web-1")
+    free = (copies_that_fit - 1) * retention_cost(store.directory, points).point_bytes
+    monkeypatch.setattr(capacity, "volume_usage", lambda _: capacity.VolumeUsage(used=0, free=free))
+    cost = retention_cost(store.directory, points)
+    assert (cost.keep + cost.history, cost.fits, cost.max_keep) == expected
 
 
 def test_only_the_owner_can_lower_the_history(store):
