@@ -114,7 +114,6 @@ class TransferEngine:
             baseline=request.baseline,
             source_name=os.path.relpath(request.path, self._root),
             replaces=request.replaces,
-            # An older receiver would replace an existing file unconditionally.
         )
         nodelay = self._config.networking.tcp_nodelay
 
