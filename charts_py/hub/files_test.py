@@ -7,7 +7,7 @@ from tests.repository import Repository
 
 FLEET = """\
 environment: lab
-version: 3.4.0
+version: 3.7.0
 argocd: {mode: per-cluster, repoURL: "https://git.example.com/fleet.git", namespace: gitops, version: "3.3"}
 regions: [{name: west}, {name: east}]
 """

@@ -7,7 +7,7 @@ from tests.fakes.live_applications import region
 
 FLEET = """\
 environment: lab
-version: 3.5.0
+version: 3.7.0
 argocd: {mode: hub, repoURL: "https://git.example.com/fleet.git"}
 defaults: {federation: {karmada: karmada}}
 regions: [{name: west, context: lab-west}, {name: east}]
