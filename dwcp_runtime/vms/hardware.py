@@ -11,6 +11,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Final
+from uuid import UUID
 
 _IDENTIFIER: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 _MAC: Final = re.compile(r"[0-9A-Fa-f]{2}(:[0-9A-Fa-f]{2}){5}")
@@ -181,6 +182,9 @@ class Hardware:
     nics: tuple[Nic, ...] = ()
     boot: KernelBoot | None = None
     """None if the VM boots through its firmware."""
+    uuid: UUID | None = None
+    """The UUID that both the guest and the replica store know the VM by. Proxmox VE and KubeVirt have none,
+    because several of their VMs can show the same UUID to their guests."""
 
     def __post_init__(self) -> None:
         if self.architecture not in ARCHITECTURES or not _IDENTIFIER.fullmatch(self.chipset):
@@ -225,6 +229,15 @@ class Difference:
 
     def __str__(self) -> str:
         return f"{self.what}: {self.was} on the source, {self.now} on the target"
+
+
+def parse_uuid(text: str) -> UUID | None:
+    """Return None if the text is not a UUID, or is the nil UUID that stands for none."""
+    try:
+        uuid = UUID(text.strip())
+    except ValueError:
+        return None
+    return uuid if uuid.int else None
 
 
 def name_set(text: str) -> frozenset[str]:

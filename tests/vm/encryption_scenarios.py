@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 import subprocess
 from pathlib import Path
 from typing import Any, Final
 
-from dwcp_runtime.vms.protect.qmp import SharedMonitor
 from tests.harness.wait import wait_until
 from tests.vm.qemu_vm import QemuVm
 from tests.vm.site import DWCP_COMMAND, Region, Site, run_json, scenario
@@ -36,13 +34,6 @@ def _create_luks(path: Path) -> Path:
         [*command, "-o", "key-secret=key,iter-time=10,hash-alg=ripemd160", path, "16M"], check=True
     )
     return path
-
-
-def _execute(vm: QemuVm, command: str, arguments: dict[str, Any]) -> None:
-    async def execute() -> None:
-        await (await SharedMonitor.connect(vm.qmp)).execute(command, arguments)
-
-    asyncio.run(execute())
 
 
 def _check_listed(region: Region, name: str, disks: str, *, points: int) -> None:
@@ -78,8 +69,8 @@ def attached_to_qemu(site: Site) -> None:
         },
     }
     for name, node in disks.items():
-        _execute(vm, "blockdev-add", {**node, "node-name": f"{name}-node"})
-        _execute(vm, "device_add", {"driver": "virtio-blk-pci", "id": name, "drive": f"{name}-node"})
+        vm.execute("blockdev-add", {**node, "node-name": f"{name}-node"})
+        vm.execute("device_add", {"driver": "virtio-blk-pci", "id": name, "drive": f"{name}-node"})
     assert "--allow-plaintext" in site.protect(vm, code=2)["error"]
     _check_listed(region, site.name, ", ".join(disks), points=1)
     assert not list(site.received_dir.rglob("direct*"))

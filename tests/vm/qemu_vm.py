@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 import shlex
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
+from dwcp_runtime.vms.protect.qmp import SharedMonitor
 from tests.harness.processes import Process, Supervisor
 from tests.harness.wait import wait_until
 from tests.vm.guest import AGENT_PORT, Guest
@@ -49,6 +52,14 @@ class QemuVm(Console):
         self.qmp = qmp
         self.second_qmp = second_qmp
         self.agent = agent
+
+    def execute(self, command: str, arguments: Mapping[str, Any]) -> None:
+        """Run a QMP command, as another tool would."""
+
+        async def execute() -> None:
+            await (await SharedMonitor.connect(self.second_qmp)).execute(command, arguments)
+
+        asyncio.run(execute())
 
 
 def start(

@@ -24,7 +24,14 @@ from typing import Final
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.vms import qemu_options
 from dwcp_runtime.vms.errors import NoDisksError, PermanentError, RetryableError, VmUnavailableError
-from dwcp_runtime.vms.protect import firmware_reader, guest_agent, host_encryption, qemu_disks, scratch_space
+from dwcp_runtime.vms.protect import (
+    firmware_reader,
+    guest_agent,
+    host_encryption,
+    hotplugged_disks,
+    qemu_disks,
+    scratch_space,
+)
 from dwcp_runtime.vms.protect.disk_identity import bitmap_name, file_stamps, fingerprint, inspect_process
 from dwcp_runtime.vms.protect.domain import NVRAM_LABEL, TPM_LABEL
 from dwcp_runtime.vms.protect.final_point import FinalPoint
@@ -212,6 +219,10 @@ class QemuVm:
         firmware = await _read_firmware_state(monitor, server)
         await qemu_disks.add_snapshot_access(monitor, disks)
         arguments = _command_line(monitor.pid)
+        if arguments and self.lock is None:
+            # Proxmox VE has a configuration of its own, which includes these disks.
+            devices = await hotplugged_disks.query_devices(monitor, disks)
+            arguments = hotplugged_disks.add_devices(arguments, devices)
         return PointInTimeView(
             timestamp=timestamp,
             uuid=await _uuid(monitor),

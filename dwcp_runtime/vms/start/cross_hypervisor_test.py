@@ -351,3 +351,16 @@ def test_clock_offset_or_invalid_time_zone_is_dropped_and_reported(kind, setting
 @pytest.mark.parametrize("setting", ["ostype: w2k8", "args: -rtc base=localtime"])
 def test_drill_keeps_a_local_time_clock(setting):
     assert drill_hardware(with_clock("proxmox", setting).record).clock == LOCAL
+
+
+@pytest.mark.parametrize("hypervisor", Hypervisor)
+@pytest.mark.parametrize("kind", ["libvirt", "qemu"])
+def test_uuid_that_the_guest_sees_is_kept(kind, hypervisor):
+    uuid = "5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11"
+    changes = {
+        "libvirt": {"</name>": f"</name><uuid>{uuid}</uuid>"},
+        "qemu": {'"-m", ': f'"-uuid", "{uuid}", "-m", '},
+    }
+    setting = {"libvirt": "<uuid>", "qemu": "-uuid ", "proxmox": "--smbios1 uuid=", "kubevirt": '"uuid": "'}
+    script = generate_start_script(hypervisor, source(kind, changes[kind]), StartOverrides())
+    assert setting[hypervisor] + uuid in script.render("")

@@ -24,6 +24,7 @@ from dwcp_runtime.vms.hardware import (
     Nic,
     StartOverrides,
     local_file_name,
+    parse_uuid,
     qemu_program,
 )
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM
@@ -413,6 +414,7 @@ def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
         disks=_disks(devices, disks),
         nics=tuple(map(_nic, devices.findall("interface"))),
         boot=boot,
+        uuid=parse_uuid(root.findtext("uuid", "")),
     )
     if devices.find("*/boot") is None:
         hardware = _with_boot_devices(

@@ -31,6 +31,8 @@ def build(
     """Return the XML for hardware whose disks fit `DISKS` and are stored in `directory`."""
     root = Element("domain", {"type": "qemu" if hardware.emulated else "kvm"})
     SubElement(root, "name").text = name
+    if hardware.uuid is not None:
+        SubElement(root, "uuid").text = str(hardware.uuid)
     SubElement(root, "memory", {"unit": "MiB"}).text = str(hardware.memory_mib)
     SubElement(root, "vcpu").text = str(hardware.vcpus)
     system = SubElement(root, "os", {"firmware": "efi"} if hardware.uefi else {})

@@ -244,6 +244,8 @@ def _virtual_machine(
         domain["cpu"]["model"] = overrides.cpu_model
     if hardware.uefi:
         domain["firmware"] = {"bootloader": {"efi": {"secureBoot": False}}}
+    if hardware.uuid is not None:
+        domain.setdefault("firmware", {})["uuid"] = str(hardware.uuid)
     if hardware.clock.time_zone:
         domain["clock"] = {"timezone": hardware.clock.time_zone}
     network = {"pod": {}} if overrides.network is None else {"multus": {"networkName": overrides.network}}

@@ -402,6 +402,8 @@ def _from_hardware(
         "scsihw": _SCSIHW[controller],
         "serial0": "socket",
     }
+    if hardware.uuid is not None:
+        options["smbios1"] = f"uuid={hardware.uuid}"
     if hardware.chipset == "q35":
         options["machine"] = "q35"
     if hardware.uefi:

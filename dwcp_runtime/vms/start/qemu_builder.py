@@ -109,6 +109,8 @@ def build_command(
     """
     yield [f"qemu-system-{hardware.architecture}"]
     yield ["-name", format_properties({"guest": name})]
+    if hardware.uuid is not None:
+        yield ["-uuid", str(hardware.uuid)]
     yield ["-machine", hardware.chipset]
     # Fall back to emulation if the host has no KVM.
     yield ["-accel", "tcg"] if hardware.emulated else ["-accel", "kvm", "-accel", "tcg"]

@@ -22,6 +22,7 @@ from dwcp_runtime.vms.hardware import (
     KernelBoot,
     Nic,
     architecture,
+    parse_uuid,
     qemu_program,
     shorten,
 )
@@ -74,6 +75,7 @@ def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
             for option in options
         ),
         boot=read_kernel_boot(options),
+        uuid=parse_uuid(values.get("uuid", "")),
     )
 
 
