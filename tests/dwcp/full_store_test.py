@@ -2,7 +2,6 @@
 
 import pytest
 
-from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point, list_points
 from dwcp_runtime.vms.recovery_points.stored_vms import delete_point
@@ -71,14 +70,13 @@ async def test_store_that_stays_full_keeps_the_last_good_point(volume, tmp_path)
         assert [find_newest_point(volume, "large").path.name] == retained
 
 
-async def test_deleting_the_base_point_unblocks_an_older_sender(volume, tmp_path):
-    older = Offer(capabilities=ALL & ~Capability.RETENTION)
+async def test_deleting_the_base_point_unblocks_the_sender(volume, tmp_path):
     async with receiving(volume) as ends:
         large = SourceVm(ends, tmp_path, "large", vda=8 * MIB)
-        await large.sync_until_full(offer=older)
+        await large.sync_until_full()
         delete_point(volume, "large", large.points[-1])
-        result = await large.sync(24, offer=older)
-        assert (result.diverged_reason, result.retention_cost) == (None, None)
+        result = await large.sync(24)
+        assert result.record.point_name == large.points[-1]
 
 
 async def test_sender_learns_the_cost_with_the_first_point_and_while_it_does_not_fit(volume, tmp_path):
@@ -90,9 +88,3 @@ async def test_sender_learns_the_cost_with_the_first_point_and_while_it_does_not
         assert (await large.sync(2)).retention_cost is None
         cost = (await large.sync(24)).retention_cost
         assert (cost.fits, cost.max_keep) == (False, 2)
-
-
-async def test_older_store_accepts_a_sender_that_can_request_retention(tmp_path):
-    offer = Offer(capabilities=ALL & ~Capability.RETENTION)
-    async with receiving(tmp_path / "store", offer=offer) as ends:
-        assert (await SourceVm(ends, tmp_path, "small", vda=MIB).sync(1)).retention_cost is None

@@ -135,8 +135,6 @@ def test_runtime_wheel_contains_no_unused_modules(runtime):
     # The entry points: both programs, and the public client.
     pending = {"dwcp_runtime.cli.dwcp", "dwcp_runtime.cli.runtime", "dwcp_runtime.consensus_client"}
     pending |= {f"dwcp_runtime.cli.{name}" for name in dwcp.MODULES.values()}
-    # A `dwcp protect` service that was started before an upgrade runs this module with `python -m`.
-    pending.update(with_parents("dwcp_runtime.machines.protect.qemu"))
     while pending:
         name = pending.pop()
         used.add(name)

@@ -3,7 +3,7 @@
 import pytest
 
 from dwcp_runtime.transport.send.request import SendRequest
-from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
+from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.protect.protector import Protector, ReplicationSettings
 from dwcp_runtime.vms.recovery_points.identity import owner_of
@@ -14,7 +14,6 @@ from tests.released.data import unpack_unchanged
 
 DB = "5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11"
 HOSTS = ("kvm-1.example", "kvm-2.example")
-RELEASED = Offer(capabilities=ALL & ~Capability.UUID)
 
 
 @pytest.fixture
@@ -22,23 +21,20 @@ def store(tmp_path):
     return unpack_unchanged("copies", tmp_path) / "received"
 
 
-async def replicate(store, tmp_path, host, uuid, offer=Offer()):  # noqa: B008 - frozen
+async def replicate(store, tmp_path, host, uuid):
     """Create another recovery point of the host's VM `db`, and return the number of bytes sent."""
     vm = FakeVm(uuid=uuid)
     vm.disks["vda"] = bytearray(list_points(store, "db")[1].disk("vda").read_bytes())
     vm.write("vda", 2)
     async with receiving(store, owner=owner_of(f"{host}.example", HOSTS, ())) as ends:
-        request = SendRequest(
-            name="db", peer="there", needs=Capability.POINTS, block_size=MIN_BLOCK, level=0, offer=offer
-        )
+        request = SendRequest(name="db", peer="there", needs=Capability.POINTS, block_size=MIN_BLOCK, level=0)
         protection = ReplicationSettings(vm="db", host=host, every_seconds=60, keep=24)
         result = await Protector(vm, protection, request, ends.dial, tmp_path / host, QUIET).sync()
         return result.progress.wire
 
 
-@pytest.mark.parametrize("offer", [Offer(), RELEASED], ids=["updated", "released"])
-async def test_same_host_continues_its_legacy_recovery_points_incrementally(store, tmp_path, offer):
-    assert await replicate(store, tmp_path, "kvm-1", DB, offer) < 2 * MIN_BLOCK
+async def test_same_host_continues_its_legacy_recovery_points_incrementally(store, tmp_path):
+    assert await replicate(store, tmp_path, "kvm-1", DB) < 2 * MIN_BLOCK
     assert list_handles(store) == ["db", "web-1"]
     assert len(list_points(store, "db")) == 3
 

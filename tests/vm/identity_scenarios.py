@@ -10,8 +10,8 @@ import json
 import os
 import shlex
 import subprocess
-from collections.abc import Callable, Sequence
-from contextlib import closing
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any, Final
 from uuid import UUID, uuid4
@@ -78,11 +78,20 @@ class Images:
         ]
 
 
-def _released(site: Site, command: Sequence[str]) -> list[str]:
-    """The same command line with the `dwcp` of release c649cb13, which identifies disks by name and size."""
+@contextmanager
+def _released(site: Site, command: Sequence[str]) -> Iterator[list[str]]:
+    """Run the receiver of release c649cb13, and yield the command line with that release's `dwcp`.
+
+    That release identifies disks by name and size. Afterwards, today's receiver takes over its directory.
+    """
     start = command.index(DWCP_COMMAND[0])
     program = released_dwcp("c649cb13/dwcp", site.supervisor.directory / f"{site.name}-released")
-    return [*command[:start], *program, *command[start + len(DWCP_COMMAND) :]]
+    arguments = ["receive", str(site.received_dir), "--insecure", "--listen", f"127.0.0.1:{site.port}"]
+    with site.supervisor.scope():
+        receiver = site.supervisor.start(f"{site.name}-released-receiver", [*program, *arguments])
+        site.supervisor.wait_ready(receiver, lambda: "listening on" in receiver.log.read_text())
+        yield [*command[:start], *program, *command[start + len(DWCP_COMMAND) :]]
+    site.start_receiver()
 
 
 class Domain:
@@ -198,15 +207,14 @@ def backing_files_under_libvirt(site: Site) -> None:
 
 @scenario("disk identity under libvirt: an upgrade repairs recovery points that hold the wrong disk")
 def upgrade_under_libvirt(site: Site) -> None:
-    site.start_receiver()
     images, domain = Images(site, site.name), Domain(site)
     one, two = images.random("one"), images.random("two")
-    released = _released(site, site.protect_command(domain.host, "--once", "--json"))
     domain.start(sda=one, sdb=two)
-    run_json(released)
-    domain.stop()
-    domain.start(sda=two)
-    run_json(released)
+    with _released(site, site.protect_command(domain.host, "--once", "--json")) as released:
+        run_json(released)
+        domain.stop()
+        domain.start(sda=two)
+        run_json(released)
     assert not images.is_replicated("sda", two), "the released version was expected to keep the wrong disk"
     old = set(domain.virsh("checkpoint-list", "--name").split())
     domain.protect()
@@ -311,7 +319,6 @@ class Qemu:
     "disk identity under Proxmox VE: swapped, replaced and rebased disks are read in full", proxmox=True
 )
 def changed_disks_under_qemu(site: Site, *, proxmox: bool) -> None:
-    site.start_receiver()
     qemu = Qemu(site, proxmox=proxmox)
     images = Images(site, qemu.vm)
     one, two = images.random("one"), images.random("two")
@@ -319,10 +326,10 @@ def changed_disks_under_qemu(site: Site, *, proxmox: bool) -> None:
         qemu.add_image(node, image)
         qemu.add_drive(f"drive-{node}", node)
     qemu.attach(scsi0="drive-one", scsi1="drive-two")
-    released = _released(site, qemu.command)
-    run_json(released)
-    qemu.swap(scsi0="drive-two", scsi1="drive-one")
-    run_json(released)
+    with _released(site, qemu.command) as released:
+        run_json(released)
+        qemu.swap(scsi0="drive-two", scsi1="drive-one")
+        run_json(released)
     assert not images.is_replicated("scsi0", two), "the released version was expected to keep the wrong disk"
     qemu.protect()
     images.check("an upgrade", scsi0=two, scsi1=one)

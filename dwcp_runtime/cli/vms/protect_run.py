@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 import platform
 import time
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
@@ -120,12 +119,7 @@ def socket_digest_file(digest_file: Path, socket: Path) -> Path:
 
     A VM behind another socket may have the same name.
     """
-    socket_file = digest_file.with_name(f"{digest_file.name}@{blake3(bytes(socket.absolute())).hexdigest(4)}")
-    # An earlier release kept one file for all VMs with the same name. Its digests are used only if the VM has
-    # the matching checkpoint.
-    with suppress(OSError):
-        os.link(digest_file, socket_file)
-    return socket_file
+    return digest_file.with_name(f"{digest_file.name}@{blake3(bytes(socket.absolute())).hexdigest(4)}")
 
 
 async def _protect(options: ProtectOptions, digest_file: Path) -> int:

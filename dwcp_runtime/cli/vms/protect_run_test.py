@@ -59,12 +59,7 @@ def test_tpm_notices_are_reported_only_when_they_first_apply(start_sync):
 
 
 def test_vms_with_the_same_name_behind_different_sockets_get_separate_digest_files(tmp_path):
-    released = tmp_path / "db@there"
-    one, two = tmp_path / "1.qmp", tmp_path / "2.qmp"
-    assert not socket_digest_file(released, one).exists()
-    released.write_text("of one")
-    assert socket_digest_file(released, one).read_text() == "of one"
-    socket_digest_file(released, one).unlink()
-    socket_digest_file(released, one).write_text("newer")
-    assert socket_digest_file(released, one).read_text() == "newer"
-    assert socket_digest_file(released, one) != socket_digest_file(released, two)
+    files = {
+        socket_digest_file(tmp_path / "db@there", tmp_path / each) for each in ("1.qmp", "2.qmp", "1.qmp")
+    }
+    assert len(files) == 2

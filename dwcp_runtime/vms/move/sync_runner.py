@@ -6,7 +6,6 @@ import asyncio
 import json
 import signal
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import Any, Final
 
 from dwcp_runtime.vms.errors import PermanentError, RetryableError, VmError
@@ -34,7 +33,6 @@ class SyncRunner:
         self._command = command
         self._region = region
         self._uuid = uuid
-        self._retention_args: tuple[str, ...] | None = None
 
     async def create_point(self, *, final: bool) -> str:
         """Create a recovery point, check that it is the region's latest, and return its name.
@@ -45,8 +43,6 @@ class SyncRunner:
         Raises:
             VmError: The sync failed, or the recovery point is not the latest.
         """
-        if self._retention_args is None:
-            self._retention_args = await self._current_retention_args()
         while (result := await self._run(quiet=final))["error"] and BUSY_MESSAGE in result["error"]:
             await asyncio.sleep(BUSY_RETRY_SECONDS)
         if result["error"]:
@@ -60,7 +56,6 @@ class SyncRunner:
     async def _run(self, *, quiet: bool) -> dict[str, Any]:
         process = await asyncio.create_subprocess_exec(
             *self._command,
-            *(self._retention_args or ()),
             stdin=asyncio.subprocess.DEVNULL,
             stdout=asyncio.subprocess.PIPE,
             # Hide the warning that a guest that has shut down could not be quiesced.
@@ -79,19 +74,6 @@ class SyncRunner:
         except ValueError:
             detail = errors.decode(errors="replace").strip() if errors else "see its output above"
             raise SyncFailedError(f"`dwcp protect` failed: {detail}", process.returncode or 0) from None
-
-    async def _current_retention_args(self) -> tuple[str, ...]:
-        """Return the `--keep` option that leaves the VM's retention unchanged.
-
-        The receiver retains as many recovery points as the latest one specifies, and deletes the rest.
-        """
-        with suppress(VmError):
-            matches = [
-                each for each in await self._region.list_vms() if each.uuid == self._uuid and each.point
-            ]
-            if len(matches) == 1 and matches[0].point:
-                return ("--keep", str((await self._region.record(matches[0].name, matches[0].point)).keep))
-        return ()
 
     async def _check_newest(self, point: str) -> None:
         """Require that the latest recovery point is `point`, or a later one with identical disks."""

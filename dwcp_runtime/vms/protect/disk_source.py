@@ -33,9 +33,6 @@ from dwcp_runtime.vms.protect.point_in_time import DiskReader, DiskView
 FORMAT: Final = 2
 """The format version of the digest file. Its digests are run-length encoded: see `DigestTable.pack`."""
 
-_DENSE_FORMAT: Final = 1
-"""Earlier releases wrote 16 bytes for every block."""
-
 Range: TypeAlias = tuple[int, int]
 """The start and end offsets of a byte range."""
 
@@ -73,7 +70,7 @@ class DigestCache:
 
     checkpoint_id: str | None = None
     uuid: str | None = None
-    """The VM's UUID. None if it has none, or if an earlier release wrote the file."""
+    """The VM's UUID. None if it has none."""
     known: Mapping[str, KnownBlocks] = field(default_factory=dict)
 
     def write(self, path: Path) -> None:
@@ -109,22 +106,16 @@ class DigestCache:
             raise ValueError
         head, _, body = text.partition(b"\n")
         header = json.loads(head)
-        if header["format"] not in (FORMAT, _DENSE_FORMAT):
+        if header["format"] != FORMAT:
             raise ValueError
         known, rest = {}, memoryview(body)
         for disk in header["disks"]:
             count = -(-disk["size"] // disk["block_size"])
-            if header["format"] == _DENSE_FORMAT:
-                digests, rest = (
-                    DigestTable.from_digests(rest[: count * DIGEST_BYTES]),
-                    rest[count * DIGEST_BYTES :],
-                )
-            else:
-                digests, rest = DigestTable.unpack(rest, count)
+            digests, rest = DigestTable.unpack(rest, count)
             known[disk["name"]] = KnownBlocks(
                 size=disk["size"], block_size=disk["block_size"], digests=digests
             )
-        return cls(checkpoint_id=header["mark"], uuid=header.get("uuid"), known=known)
+        return cls(checkpoint_id=header["mark"], uuid=header["uuid"], known=known)
 
 
 class TextSource(BlockSource):

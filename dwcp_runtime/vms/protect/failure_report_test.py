@@ -11,7 +11,7 @@ import pytest
 
 from dwcp_runtime.transport.query import sync_report
 from dwcp_runtime.transport.query.sync_report import SyncReport
-from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
+from dwcp_runtime.transport.wire.capabilities import Offer
 from dwcp_runtime.transport.wire.frames import Ask
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.errors import (
@@ -132,20 +132,6 @@ async def test_shut_off_vm_is_reported_only_by_the_host_that_last_sent_it(store,
     store.owner = host("kvm-1")
     await fail(store, vm, tmp_path, unreadable)
     assert reason(store) == "the last sync failed on kvm-1: a network disk"
-
-
-async def test_older_receiver_gets_no_report_and_no_second_connection(tmp_path):
-    older = Offer(capabilities=ALL & ~Capability.SYNC_REPORTS)
-    async with receiving(tmp_path / "store", offer=older, only_points=True) as store:
-        vm, dialed = Vm(), []
-
-        async def dial(plan):
-            dialed.append(plan)
-            return await store.dial(plan)
-
-        await sync(store, vm, tmp_path)
-        await fail(store, vm, tmp_path, dial=dial)
-        assert (len(dialed), reason(store), store.reported) == (1, None, [])
 
 
 async def test_report_that_hangs_does_not_replace_the_error(store, tmp_path, monkeypatch):

@@ -7,7 +7,6 @@ from uuid import UUID
 
 import pytest
 
-from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.recovery_points.identity import owner_of
 from dwcp_runtime.vms.recovery_points.record import PointsError
@@ -31,7 +30,7 @@ class VmOwner:
 
     def __init__(self, name, uuid, directory):
         self.name, self.directory, self.host, self.vm_name = name, directory, HOSTS_BY_OWNER[name][0], "db"
-        self.offer, self.sync_count = Offer(), 0
+        self.sync_count = 0
         self.replace(uuid)
 
     def replace(self, uuid):
@@ -43,7 +42,7 @@ class VmOwner:
         self.vm.write("vda", 1)
         self.sync_count += 1
         self.vm.disks["vda"][-8:] = self.sync_count.to_bytes(8)
-        options = {"vm": self.vm_name, "keep": keep, "offer": self.offer}
+        options = {"vm": self.vm_name, "keep": keep}
         await make_protector(self.vm, ends, self.directory, **options).sync()
         content = bytes(self.vm.disks["vda"])
         arrived = [each for each in all_points(ends.directory) if each.disk("vda").read_bytes() == content]
@@ -67,7 +66,7 @@ def stored_files(directory, owner):
 
 async def random_step(rng, owner, ends):
     """Perform a random action of the owner's hosts, or of an administrator on the owner's recovery points."""
-    match rng.choice(["protect"] * 5 + ["rename", "move", "replace", "update", "person"]):
+    match rng.choice(["protect"] * 5 + ["rename", "move", "replace", "person"]):
         case "protect":
             await owner.protect(ends, keep=rng.choice([1, 3]))
         case "rename":
@@ -76,8 +75,6 @@ async def random_step(rng, owner, ends):
             owner.host = rng.choice(HOSTS_BY_OWNER[owner.name])
         case "replace":
             owner.replace(str(UUID(int=rng.getrandbits(128))))
-        case "update":
-            owner.offer = Offer(capabilities=rng.choice([ALL, ALL & ~Capability.UUID]))
         case "person" if owned_handles := owner.handles(ends.directory):
             handle = rng.choice(owned_handles)
             match rng.choice(["take over", "give back", "forget"]):

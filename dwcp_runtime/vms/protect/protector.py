@@ -30,19 +30,17 @@ from dwcp_runtime.transport.send.combined_progress import CombinedProgress
 from dwcp_runtime.transport.send.connections import ControlConnection, ControlConnectionCache
 from dwcp_runtime.transport.send.request import MAX_CONTROL_CONNECTION_BYTES, DiskDelta, SendRequest
 from dwcp_runtime.transport.send.sender import Sender
-from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.vms.errors import FinalPointCurrentError, RetryableError, VmError
-from dwcp_runtime.vms.protect import remembered_settings
 from dwcp_runtime.vms.protect.disk_source import DigestCache, DiskSource, KnownBlocks, TextSource
 from dwcp_runtime.vms.protect.failure_report import announcement, report_for
 from dwcp_runtime.vms.protect.final_point import FinalPoint
 from dwcp_runtime.vms.protect.point_in_time import IdentifiableSource, PointInTimeView, ReplicationSource
-from dwcp_runtime.vms.protect.remembered_settings import RememberedSettings
 from dwcp_runtime.vms.protect.state_directory import companion_file
 from dwcp_runtime.vms.protect.tracking_check import Mismatch, Position, compare_slices
 from dwcp_runtime.vms.recovery_points.capacity import RetentionCost
+from dwcp_runtime.vms.recovery_points.limits import DEFAULT_KEEP
 from dwcp_runtime.vms.recovery_points.record import OPTIONAL_SETTINGS, Disk, Record
 from dwcp_runtime.vms.recovery_points.retention_request import RetentionRequest
 from dwcp_runtime.vms.recovery_points.state_files import describe_state_files, encode_record
@@ -102,9 +100,7 @@ class PointSender:
         request: SendRequest,
         dial: Dial,
         previous: KnownDisks,
-        remembered: RememberedSettings,
     ) -> None:
-        self._remembered = remembered
         self._view = view
         self._settings = settings
         self._request = request
@@ -118,10 +114,8 @@ class PointSender:
         """Why the receiver has set the recovery point aside as diverged. None if it is the latest."""
         self.retention_cost: RetentionCost | None = None
         """Reported by a receiver without reflinks for the first recovery point, and while it does not fit."""
-        # A receiver without the capability would refuse the name.
-        self._uuid_to_send = view.uuid if Capability.UUID in request.needs else None
         self._retention: RetentionRequest | None = None
-        if Capability.RETENTION in request.needs and settings.keep is not None:
+        if settings.keep is not None:
             self._retention = RetentionRequest.for_vm(settings.keep, read_failover_ids(self._record(())))
         self._progress = CombinedProgress(name=settings.vm, peer=request.peer)
         self._started_at = asyncio.get_running_loop().time()
@@ -180,7 +174,7 @@ class PointSender:
     def _sender(
         self, disk: str | None, source: BlockSource, *, count: int, since: DiskDelta | None = None
     ) -> Sender:
-        name = name_to_send(self._settings.vm, disk, uuid=self._uuid_to_send)
+        name = name_to_send(self._settings.vm, disk, uuid=self._view.uuid)
         request = replace(
             self._request.with_streams_for(count),
             name=name if self._retention is None else self._retention.add_to(name),
@@ -210,8 +204,8 @@ class PointSender:
             definition=self._view.definition,
             frozen=self._view.not_frozen_reason is None,
             not_frozen_why=self._view.not_frozen_reason,
-            every_seconds=self._remembered.every_seconds,
-            keep=self._remembered.keep,
+            every_seconds=self._settings.every_seconds,
+            keep=self._settings.keep or DEFAULT_KEEP,
             omitted=tuple(name for name in OPTIONAL_SETTINGS if getattr(self._settings, name) is None),
             disks=tuple(disks),
             state=describe_state_files(self._view.firmware_state.contents),
@@ -291,8 +285,8 @@ class Protector:
     checked_blocks: int = 0
     """Blocks that the tracking check has covered. It shows progress while nothing is being sent."""
     _sender: PointSender | None = None
-    _receiver_takes_reports: bool = False
-    """Whether the current sync has reached a receiver that supports sync reports."""
+    _has_connected: bool = False
+    """Whether the current sync has reached the receiver."""
     uuid: str | None = None
     """The VM's UUID, if it is known. It may come from the last view of an earlier process."""
     _is_announced: bool = False
@@ -319,7 +313,7 @@ class Protector:
 
     async def sync(self) -> SyncResult:
         """Create one recovery point. Raises one of `SYNC_ERRORS` on failure."""
-        self._receiver_takes_reports = False
+        self._has_connected = False
         try:
             return await self._sync_or_raise_sync_error()
         except ReceiverStalledError as error:
@@ -327,7 +321,7 @@ class Protector:
             self._stall = error
             raise
         except SYNC_ERRORS as error:
-            if self._receiver_takes_reports:
+            if self._has_connected:
                 await self._report_failure(error)
             raise
 
@@ -397,14 +391,12 @@ class Protector:
         started_at, line = time.monotonic(), ControlConnectionCache()
         try:
             # Connect first, so that the VM is not disturbed while the receiver is unavailable.
-            capabilities = await self._connect(line)
-            self._receiver_takes_reports = Capability.SYNC_REPORTS in capabilities
-            if self._receiver_takes_reports:
-                await self._raise_if_still_stalled()
-                # Opening the view may hang, or this process may be killed.
-                await self.announce()
-            optional = capabilities & (Capability.UUID | Capability.RETENTION)
-            request = replace(self.request, connection_cache=line, needs=self.request.needs | optional)
+            await self._connect(line)
+            self._has_connected = True
+            await self._raise_if_still_stalled()
+            # Opening the view may hang, or this process may be killed.
+            await self.announce()
+            request = replace(self.request, connection_cache=line)
             try:
                 return await self._sync_with_request(request, started_at)
             except FinalPointCurrentError as current:
@@ -420,8 +412,6 @@ class Protector:
 
     async def _is_final_point_lost(self, current: FinalPointCurrentError) -> bool:
         """Ask the receiver. If it has the recovery point, it also forgets this host's earlier failure."""
-        if not self._receiver_takes_reports:
-            return False
         query = FinalPointQuery(point=current.point, host=self.settings.host)
         report = SyncReport(vm=self.settings.vm, uuid=current.uuid, error=None, off=True, final=query)
         try:
@@ -445,13 +435,7 @@ class Protector:
             cache, self.uuid = cache.for_vm(view.uuid), view.uuid
             self.callbacks.on_start(view, cache)
             known, position = await self._trusted_digests(view, cache)
-            remembered = remembered_settings.update(
-                self.digest_path,
-                view.uuid,
-                keep=self.settings.keep,
-                every_seconds=self.settings.every_seconds,
-            )
-            sender = self._sender = PointSender(view, self.settings, request, self.dial, known, remembered)
+            sender = self._sender = PointSender(view, self.settings, request, self.dial, known)
             try:
                 record = await _run_unless_aborted(sender.run(), view)
                 age = (datetime.now(UTC) - record.instant).total_seconds()
@@ -513,18 +497,12 @@ class Protector:
         replace(cache, known={}).write(self.digest_path)
         return {}, position
 
-    async def _connect(self, line: ControlConnectionCache) -> Capability:
-        """Open the control connection, and return the capabilities that both peers support."""
+    async def _connect(self, line: ControlConnectionCache) -> None:
+        """Open the control connection."""
         channel = await self.dial(SocketOptions())
         try:
             agreement = await negotiate(channel, self.request.offer, initiator=True)
-            if Capability.POINTS not in agreement.capabilities:
-                raise DwcpError(
-                    ErrorCode.VERSION,
-                    f"{self.request.peer} runs a version that cannot store recovery points; upgrade it",
-                )
             line.put(ControlConnection(channel, agreement, name=self.request.peer))
-            return agreement.capabilities
         except BaseException:
             channel.close()
             raise

@@ -8,7 +8,6 @@ import pytest
 
 from dwcp_runtime.encoding.pages import PAGE
 from dwcp_runtime.transport.send import connections
-from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.errors import RetryableError
@@ -22,6 +21,7 @@ from dwcp_runtime.vms.recovery_points.store_layout import (
     POINTS_DIR,
     RECORD_FILE,
     find_newest_point,
+    list_handles,
     list_points,
 )
 from dwcp_runtime.vms.recovery_points.stored_vms import commit_failover
@@ -56,13 +56,15 @@ async def test_incremental_sync_reads_only_dirty_blocks(ends, tmp_path):
 
 
 async def test_digest_cache_is_ignored_for_new_vm_with_same_name(tmp_path):
-    async with receiving(tmp_path / "there", offer=Offer(capabilities=ALL & ~Capability.UUID)) as ends:
+    async with receiving(tmp_path / "there") as ends:
         old = FakeVm(uuid="5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11", vda=BLOCKS * MIN_BLOCK)
         await sync_and_verify(old, ends, tmp_path)
         # The new VM's disk was cloned from the old one, including its dirty bitmap.
         new = FakeVm(uuid="c7a6b1f2-93d4-4f58-8f0e-6f1b7a2e9d04")
         new.disks, new.bitmaps = {"vda": bytearray(random_bytes(BLOCKS * MIN_BLOCK, seed=2))}, old.bitmaps
-        await sync_and_verify(new, ends, tmp_path)
+        await make_protector(new, ends, tmp_path).sync()
+        _, handle = list_handles(ends.directory)
+        assert find_newest_point(ends.directory, handle).disk("vda").read_bytes() == new.disks["vda"]
 
 
 async def test_lost_dirty_bitmap_compares_all_blocks_but_sends_only_changes(ends, tmp_path):
@@ -95,15 +97,12 @@ async def test_newly_attached_disk_is_included_in_next_sync(ends, tmp_path):
     await sync_and_verify(vm, ends, tmp_path)
 
 
-async def test_no_view_is_opened_while_receiver_is_unreachable_or_too_old(tmp_path):
+async def test_no_view_is_opened_while_receiver_is_unreachable(tmp_path):
     async def refuse(plan):
         raise DwcpError(ErrorCode.CLOSED, "connection refused")
 
-    old = Offer(capabilities=ALL & ~Capability.POINTS)
-    async with receiving(tmp_path / "there", offer=old) as ends:
+    async with receiving(tmp_path / "there") as ends:
         vm = FakeVm(vda=MIN_BLOCK)
-        with pytest.raises(DwcpError, match="cannot store recovery points; upgrade it"):
-            await sync_and_verify(vm, ends, tmp_path)
         with pytest.raises(DwcpError, match="connection refused"):
             await sync_and_verify(vm, ends, tmp_path, dial=refuse)
         assert vm.view_count == 0

@@ -1,8 +1,8 @@
 """Point-in-time views of a VM that runs under QEMU without libvirt, controlled through QMP.
 
 If a sync is killed, its watchdog runs this module with `python -m` to clean up. A service that was started
-before an upgrade still uses the name that it knew, so a rename must leave an entry point behind, such as
-`dwcp_runtime.machines.protect.qemu`.
+before an upgrade still uses the name that it knew, so a rename must leave an entry point behind for
+one release.
 """
 
 from __future__ import annotations

@@ -83,13 +83,6 @@ async def test_omitted_settings_keep_the_stored_values_even_if_another_host_set_
     assert source.settings == (24, 60)
 
 
-async def test_sender_reports_its_earlier_settings_to_a_store_that_does_not_fill_them_in(source, monkeypatch):
-    monkeypatch.setattr(omitted_settings, "fill_in", lambda record, *_, **__: record)
-    await source.sync(keep=1000, every=60)
-    await source.sync()
-    assert source.settings == (1000, 60)
-
-
 def test_current_side_does_not_take_the_settings_of_the_old_source(tmp_path):
     store = PointStore(tmp_path)
     store.seal(0, keep=1000)
