@@ -14,10 +14,8 @@ def parse(line):
     return dwcp.build_parser(argv).parse_args(argv)
 
 
-def test_runtime_accepts_aliases_and_durations():
+def test_runtime_accepts_durations():
     parser = runtime.build_parser()
-    member = parser.parse_args(["consensus", "--bootstrap-grant", "grant", "--acl", "a:read:b"])
-    assert (member.founding_grant, member.right) == ("grant", ["a:read:b"])
     assert parser.parse_args(["network", "--grace", "2m"]).grace == 120
 
 

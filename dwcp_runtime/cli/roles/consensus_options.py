@@ -39,7 +39,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
                 "and 8081)"
             ),
             "--data DIR": "this member's data directory, which must not be shared (default: %(default)s)",
-            "--founding-grant --bootstrap-grant FILE": (
+            "--founding-grant FILE": (
                 "outside Kubernetes: file that lets member 0 bootstrap the etcd cluster once, and that "
                 "fences old members after a recovery. All members must use the same file, and it must be "
                 "outside --data"
@@ -63,7 +63,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.set_defaults(data=commands.DATA_MOUNT)
     parser.add_argument(
         "--right",
-        "--acl",
         metavar="NAME:read|write:PREFIX",
         action="append",
         default=[],

@@ -22,12 +22,10 @@ def add_command(
     *,
     example: str,
     exit_codes: Sequence[ExitCode],
-    aliases: Sequence[str] = (),
 ) -> CommandParser:
     """Add a role, or a command of a role, and return its parser. `summary` is its help text."""
     parser = parsers.add_parser(
         name,
-        aliases=aliases,
         help=summary,
         description=f"{summary[0].upper()}{summary[1:]}.",
         example=example,
