@@ -94,11 +94,27 @@ def add_routes(routes: Routes, store: ReplicaStoreClient) -> None:
         """Upload a disk image.
 
         `Repr-Digest` verifies the upload. `If-None-Match: *` and `If-Match` protect an existing image from
-        being overwritten.
+        being overwritten. An upload without `Content-Length` or a digest replaces an image only with
+        `If-Match`.
         """
         forwarded = {key: request.headers[key] for key in _UPLOAD_HEADERS if key in request.headers}
         forwarded |= to_builtins(headers)
-        status, store_headers = await store.upload(_store_path(name), forwarded, bodies.read_chunks(request))
+        # If the program that writes to a client's pipe fails, the upload still ends regularly.
+        may_be_truncated = not forwarded
+        if may_be_truncated:
+            forwarded["If-None-Match"] = "*"
+        try:
+            status, store_headers = await store.upload(
+                _store_path(name), forwarded, bodies.read_chunks(request)
+            )
+        except HttpError as error:
+            if may_be_truncated and error.status == HTTPStatus.PRECONDITION_FAILED:
+                raise HttpError(
+                    HTTPStatus.LENGTH_REQUIRED,
+                    f"{name!r} exists, and an upload of unknown length may be truncated",
+                    "an upload with Content-Length or Repr-Digest, or with If-Match: * to replace it anyway",
+                ) from None
+            raise
         logs.event(_log, "image-stored", name=name, by=request[CALLER].name)
         return web.Response(
             status=status,

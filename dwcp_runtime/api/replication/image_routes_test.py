@@ -184,3 +184,19 @@ async def test_interrupted_upload_leaves_no_partial_file(tmp_path, caplog, lengt
     assert (await api.request("/v1/images"))[2]["images"] == []
     assert "fault" not in caplog.text
     assert "Traceback" not in caplog.text
+
+
+async def test_upload_of_unknown_length_replaces_an_image_only_on_request(tmp_path, api):
+    async def pipe(content, **headers):
+        async def chunks():
+            yield content
+
+        headers["Authorization"] = f"Bearer {ADMIN.token}"
+        async with api.client.put(
+            f"{api.base}/v1/images/db/content", data=chunks(), headers=headers
+        ) as response:
+            return response.status, (tmp_path / "db").read_bytes()
+
+    assert await pipe(b"complete") == (201, b"complete")
+    assert await pipe(b"comp") == (411, b"complete")
+    assert await pipe(b"new", **{"If-Match": "*"}) == (204, b"new")
