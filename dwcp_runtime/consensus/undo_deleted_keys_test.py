@@ -3,6 +3,7 @@
 import json
 import re
 import subprocess
+from urllib.request import urlopen
 
 import pytest
 
@@ -41,17 +42,20 @@ def test_runbook_restores_deleted_keys_without_overwriting_newer_values(lab, run
     put(lab, 0, "vm/1%20a/owner", BINARY)
     put(lab, 0, "vm/2/owner", b"node-7")
     put(lab, 0, "other", b"")
-    for key in ("vm/1%20a/owner", "vm/2/owner"):
+    with urlopen(f"{lab.agent_url(0)}/v1/leases", b'{"seconds": 600}', timeout=10) as response:
+        put(lab, 0, f"vm/3/lock?lease={json.load(response)['lease']}", b"node-7")
+    for key in ("vm/1%20a/owner", "vm/2/owner", "vm/3/lock"):
         delete(lab, 0, key)
     put(lab, 0, "vm/2/owner", b"node-8")
     output = run_examples("changes()")
     first = output.splitlines()[0]
     assert '"deleted":["vm/1%20a/owner"]' in first
     good_revision = str(int(first.partition('"revision":')[2].partition(",")[0]) - 1)
-    assert run_examples("changes()", "GOOD=1206", good_revision=good_revision).splitlines()[-3:] == [
-        "2",
+    assert run_examples("changes()", "GOOD=1206", good_revision=good_revision).splitlines()[-4:] == [
+        "3",
         "vm/1%20a/owner",
         "vm/2/owner",
+        "vm/3/lock",
     ]
     output = run_examples("changes()", "GOOD=1206", "NEXT=", good_revision=good_revision)
     assert output.splitlines()[-2:] == ["200 vm/1%20a/owner", "412 vm/2/owner"]

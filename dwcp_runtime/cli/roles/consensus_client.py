@@ -40,11 +40,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def snapshot(arguments: argparse.Namespace) -> int:
-    """Have the agent take a snapshot.
-
-    A learner, or a joining or retired member, has no data that the voters lack, so the command succeeds
-    without a snapshot. A waiting member may have such data but cannot save it, so the command fails.
-    """
+    """Have the agent take a snapshot. Only a running voter can."""
     agent, tls, as_json = arguments.agent, Path(arguments.tls), arguments.json
     status = _request(agent, tls, "GET", http_paths.CONSENSUS_STATUS, STATUS_TIMEOUT_SECONDS)
     name, phase = status.get("name"), status.get("phase")
@@ -56,12 +52,7 @@ def snapshot(arguments: argparse.Namespace) -> int:
         )
     if status.get("role") == "learner" or phase in ("joining", "retired"):
         state = "a learner" if status.get("role") == "learner" else phase
-        _print(
-            {"snapshot": None, "reason": f"{name} is {state}: the voters have its data"},
-            f"no snapshot: {name} is {state}, and the voters have its data",
-            as_json=as_json,
-        )
-        return exit_codes.DONE
+        raise RefusedError(f"{name} is {state} and cannot take a snapshot; use a voter, which has its data")
     result = _request(agent, tls, "POST", http_paths.CONSENSUS_SNAPSHOTS, SNAPSHOT_TIMEOUT_SECONDS)
     _print(
         result,

@@ -36,9 +36,9 @@ def snapshot(monkeypatch):
     ],
     ids=["learner", "joining", "retired"],
 )
-async def test_snapshot_succeeds_without_saving_when_voters_have_the_data(snapshot, status, capsys):
-    assert await snapshot(status) == runtime_exit_codes.DONE
-    assert "the voters have its data" in capsys.readouterr().out
+async def test_snapshot_of_a_member_that_does_not_vote_fails(snapshot, status, capsys):
+    assert await snapshot(status) == runtime_exit_codes.REFUSED
+    assert "cannot take a snapshot; use a voter" in capsys.readouterr().err
 
 
 async def test_snapshot_of_waiting_member_fails_with_the_reason(snapshot, capsys):

@@ -35,9 +35,7 @@ API: Final = (OK, BAD_INPUT, NO_PORT, REQUESTS_ABORTED, INTERNAL_ERROR, FORCED_S
 TOKEN_CREATED: Final = ExitCode(0, "the token was created")
 API_TOKEN: Final = (TOKEN_CREATED, BAD_INPUT)
 
-DONE: Final = ExitCode(
-    0, "success. On a learner or a joining or retired member, `snapshot` saves nothing and exits with 0"
-)
+DONE: Final = ExitCode(0, "success")
 UNREACHABLE: Final = ExitCode(3, "the agent is unreachable")
 REFUSED: Final = ExitCode(4, "the operation is not possible now; the message gives the reason")
 NO_QUORUM: Final = ExitCode(5, "`status` only: the member is not part of a quorum")

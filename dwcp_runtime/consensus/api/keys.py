@@ -34,7 +34,7 @@ from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.formats import messages
 from dwcp_runtime.consensus.etcd.formats.messages import RangeResult, TxnResult
 from dwcp_runtime.consensus_client.wire import MAX_BODY_BYTES
-from dwcp_runtime.process.http_error import HttpError, not_found
+from dwcp_runtime.process.http_error import HttpError, bad_request, not_found
 
 DEFAULT_PAGE_KEYS: Final = 100
 """The default page size of a listing without values."""
@@ -114,7 +114,10 @@ class KeyHandlers:
         key, expected = _key_and_condition(request)
         query = request_parsing.parse_query(request.raw_path, "lease")
         lease = request_parsing.parse_lease(query["lease"]) if "lease" in query else 0
-        self._context.caller(request).require_write(key)
+        caller = self._context.caller(request)
+        caller.require_write(key)
+        if lease:
+            caller.require_lease_access(lease)
         with self._context.reserve_memory(request, MAX_VALUE_BYTES):
             value = await self._context.read_body(request, MAX_VALUE_BYTES)
             result = await self._write(Put(key=key, value=value, lease=lease), expected)
@@ -155,6 +158,7 @@ class KeyHandlers:
     async def delete_prefix(self, request: web.Request) -> web.Response:
         """Atomically deletes up to 20000 keys that start with `?prefix=`."""
         query = request_parsing.parse_query(request.raw_path, "prefix")
+        _refuse_conditional_headers(request)
         # An empty prefix is rejected, because it may come from an unset variable in a script.
         prefix = request_parsing.parse_key(query.get("prefix", ""))
         self._context.caller(request).require_write(prefix)
@@ -162,6 +166,8 @@ class KeyHandlers:
 
     async def commit(self, request: web.Request) -> web.Response:
         """Applies several writes atomically if all conditions are met."""
+        request_parsing.parse_query(request.raw_path)
+        _refuse_conditional_headers(request)
         with self._context.reserve_memory(request, MAX_BODY_BYTES):
             transaction = transactions.parse(await self._context.read_body(request, MAX_BODY_BYTES))
             caller = self._context.caller(request)
@@ -169,6 +175,9 @@ class KeyHandlers:
                 caller.require_read(condition.key)
             for write in transaction.writes:
                 caller.require_write(write.key)
+            for put in transaction.puts:
+                if put.lease:
+                    caller.require_lease_access(put.lease)
             return await self._write_all(transaction)
 
     async def _write(self, write: Put | Delete, expected: int | None) -> TxnResult:
@@ -249,3 +258,13 @@ def _key_and_condition(request: web.Request) -> tuple[bytes, int | None]:
         request_parsing.path_key(request.raw_path),
         request_parsing.expected_revision(headers.get("If-Match"), headers.get("If-None-Match")),
     )
+
+
+def _refuse_conditional_headers(request: web.Request) -> None:
+    """Raise HttpError instead of applying a write to several keys whose condition would be ignored."""
+    if "If-Match" in request.headers or "If-None-Match" in request.headers:
+        raise bad_request(
+            "If-Match and If-None-Match apply only to a single key",
+            f"conditions in the `if` field of POST {http_paths.CONSENSUS_TRANSACTIONS}",
+            outcome=responses.NOT_DONE,
+        )

@@ -5,6 +5,9 @@ import time
 import pytest
 
 from dwcp_runtime.consensus.api import key_encoding
+from dwcp_runtime.consensus.api.access_control import Caller
+from dwcp_runtime.consensus.api.request_context import RequestContext
+from dwcp_runtime.consensus.decisions.key_permissions import KeyPermission
 from dwcp_runtime.consensus.etcd.formats.cluster_keys import JOINING
 from tests.fakes.consensus_api import serving
 from tests.fakes.consensus_statuses import NO_QUORUM
@@ -107,3 +110,26 @@ async def test_request_that_a_silent_leader_swallowed_is_sent_again(client, monk
     monkeypatch.setattr(client.agent.etcd, call, swallow_once)
     status, _, response = await asyncio.wait_for(client.request(method, f"/v1/leases/{lease}"), 10)
     assert (status, response["lease"]) == (200, lease)
+
+
+async def test_key_cannot_be_attached_to_the_lease_of_another_client(client, monkeypatch):
+    def act_as(name):
+        permission = KeyPermission(name=name, writes=True, prefix=b"")
+        caller = Caller(permissions=[permission], names=frozenset({name}))
+        monkeypatch.setattr(RequestContext, "caller", lambda *_: caller)
+
+    act_as("shop")
+    lease = await grant_lease(client, 60)
+    transaction = json.dumps({"do": [{"put": "b", "text": "", "lease": lease}]}).encode()
+    for name, status in (("billing", 403), ("shop", 200)):
+        act_as(name)
+        assert (await client.request("PUT", f"/v1/keys/a?lease={lease}", b"1"))[0] == status
+        assert (await client.request("POST", "/v1/transactions", transaction))[0] == status
+
+
+@pytest.mark.parametrize("query", ["", "?values=1"])
+async def test_listing_marks_the_keys_that_have_a_lease(client, query):
+    await client.request("PUT", f"/v1/keys/lock?lease={await grant_lease(client, 60)}", b"1")
+    await client.request("PUT", "/v1/keys/owner", b"1")
+    _, _, listing = await client.request("GET", f"/v1/keys{query}")
+    assert {each["key"]: each.get("leased") for each in listing["keys"]} == {"lock": True, "owner": None}

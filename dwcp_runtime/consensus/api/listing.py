@@ -128,17 +128,13 @@ def _narrow_range_end(prefix: bytes, start: bytes) -> bytes:
 
 def _entries(kvs: Sequence[Any], *, values: bool) -> list[Mapping[str, Any]]:
     keys = key_encoding.encode_all([key_encoding.from_etcd_key(kv.key) for kv in kvs])
-    if values:
-        return [
-            {
-                "key": key,
-                "revision": kv.mod_revision,
-                "created": kv.create_revision,
-                "value": b2a_base64(kv.value, newline=False).decode(),
-            }
-            for key, kv in zip(keys, kvs, strict=True)
-        ]
-    return [
-        {"key": key, "revision": kv.mod_revision, "created": kv.create_revision}
-        for key, kv in zip(keys, kvs, strict=True)
-    ]
+    entries: list[Mapping[str, Any]] = []
+    for key, kv in zip(keys, kvs, strict=True):
+        entry = {"key": key, "revision": kv.mod_revision, "created": kv.create_revision}
+        if kv.lease:
+            # The ID stays private, because it lets a client revoke a lease that has no owner.
+            entry["leased"] = True
+        if values:
+            entry["value"] = b2a_base64(kv.value, newline=False).decode()
+        entries.append(entry)
+    return entries

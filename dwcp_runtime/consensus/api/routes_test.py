@@ -363,3 +363,17 @@ async def test_oversized_body_gets_413_with_the_limit_of_its_route(client, reque
     writer.close()
     assert response.startswith(b"HTTP/1.1 413 ")
     assert f"at most {limit} bytes".encode() in response
+
+
+@pytest.mark.parametrize(
+    ("method", "path", "headers"),
+    [
+        ("DELETE", "/v1/keys?prefix=a", {"If-Match": '"1"'}),
+        ("POST", "/v1/transactions", {"If-None-Match": "*"}),
+        ("POST", "/v1/transactions?lease=4123456789abcdef", {}),
+    ],
+)
+async def test_write_with_a_restriction_that_would_be_ignored_is_refused(client, method, path, headers):
+    await client.request("PUT", "/v1/keys/a", b"1")
+    assert (await client.request(method, path, b'{"do": [{"delete": "a"}]}', **headers))[0] == 400
+    assert (await client.request("GET", "/v1/keys/a"))[2] == b"1"

@@ -29,6 +29,7 @@ _, _, RangeRequest, RangeResponse = message_classes(
             "create_revision": (2, INT64),
             "mod_revision": (3, INT64),
             "value": (5, BYTES),
+            "lease": (6, INT64),
         },
         "Request": {
             "key": (1, BYTES),
