@@ -40,8 +40,8 @@ novacron-manifests__SUFFIX__:
     - if: __IS_SYNCED_BRANCH__ # the branch that Argo CD syncs
   variables:
     # Another version can generate different manifests, so use the same versions on your workstation.
-    HELM_VERSION: v4.2.1
-    KUSTOMIZE_VERSION: v5.8.1
+    HELM_VERSION: v4.3.3
+    KUSTOMIZE_VERSION: v5.8.3
   script:
     - &install |
       if [ "${NOVACRON_GITLAB_TOKEN:+set}" ]; then

@@ -17,8 +17,8 @@ on:
 env:
   FAIL_ON: danger # the lowest severity that fails a pull request: notice, warning or danger
   # Another version can generate different manifests, so use the same versions on your workstation.
-  HELM_VERSION: v4.2.1
-  KUSTOMIZE_VERSION: v5.8.1
+  HELM_VERSION: v4.3.3
+  KUSTOMIZE_VERSION: v5.8.3
 
 permissions:
   contents: read
