@@ -95,7 +95,9 @@ class TargetHost:
             record, await self.region.qcow2_size(vm, point, record)
         )
         result = await self._run_start_script(script.commands, until=Stage.CHECKED)
-        if missing := [*prerequisites.missing, *result.missing]:
+        # A planned migration can wait until the target has a network that keeps the VM isolated.
+        networks = ["a network that can isolate the VM: use --network NAME"] if script.disconnected else []
+        if missing := [*prerequisites.missing, *result.missing, *networks]:
             raise self._missing_error(missing)
         if not result.succeeded:
             raise RetryableError(self._failure_message(result))

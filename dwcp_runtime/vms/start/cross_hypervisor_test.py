@@ -174,6 +174,18 @@ def test_interface_keeps_its_isolation_or_is_disconnected(hypervisor, kind, chan
         assert MARK_PARTIAL in script.commands
 
 
+@pytest.mark.parametrize(
+    ("kind", "network", "is_connected"),
+    [("bridge", "user", False), ("ethernet", None, False), ("ethernet", "lan", True)],
+)
+def test_libvirt_filter_is_not_given_up_for_user_networking(kind, network, is_connected):
+    point = source("libvirt", {"type='user'>": f"type='{kind}'><filterref filter='clean-traffic'/>"})
+    script = generate_start_script(Hypervisor.LIBVIRT, point, StartOverrides(network=network))
+    (nic,) = source_hardware(replace(point.record, definition=here_document(script.commands))).nics
+    assert (nic.is_connected, bool(nic.isolation), not script.shortfalls) == (is_connected,) * 3
+    assert ("virsh nwfilter-dumpxml --nwfilter clean-traffic" in script.render("")) == is_connected
+
+
 @pytest.mark.parametrize(("kind", "hypervisor"), PAIRS)
 @pytest.mark.parametrize("is_connected", [True, False])
 def test_interface_without_isolation_keeps_its_link_state(kind, hypervisor, is_connected):

@@ -31,6 +31,7 @@ from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM
 from dwcp_runtime.vms.recovery_points.store_layout import thin_file
 from dwcp_runtime.vms.start import domain_allowlist
 from dwcp_runtime.vms.start.disks import sharing_lost
+from dwcp_runtime.vms.start.isolation import report_disconnected
 from dwcp_runtime.vms.start.qemu_sectors import parse_sector_size
 from dwcp_runtime.vms.start.start_script import TPM_LOST, VARIABLES_LOST, StartScript
 
@@ -238,6 +239,10 @@ def _is_portable(nic: Element) -> bool:
     return nic.get("type") in _PORTABLE_NETWORKS and not is_exclusive
 
 
+def _isolation(nic: Element) -> tuple[str, ...]:
+    return tuple(name for path, name in _ISOLATION.items() if nic.find(path) is not None)
+
+
 def _set_networks(devices: Element, override: str | None, script: StartScript) -> None:
     for nic in devices.findall("interface"):
         if nic.get("type") == "user":
@@ -248,6 +253,11 @@ def _set_networks(devices: Element, override: str | None, script: StartScript) -
         if network is None and not _is_portable(nic):
             # The source host's sockets and devices do not exist on the target.
             network = "user"
+        if network == "user" and (isolation := _isolation(nic)):
+            # User networking enforces none of these settings, and libvirt may ignore a filter silently.
+            _remove(nic, "filterref", "vlan", "port", "link")
+            SubElement(nic, "link", {"state": "down"})
+            report_disconnected(_attribute(nic, "mac", "address", old_network), isolation, script)
         if network is not None:
             _remove(nic, "source", "virtualport", "script")
             nic.set("type", "user" if network == "user" else "network")
@@ -514,7 +524,7 @@ def _nic(nic: Element) -> Nic:
         mac=None if mac is None else mac.get("address"),
         model="virtio" if model is None else model.get("type", "virtio"),
         boot_index=_boot_index(nic),
-        isolation=tuple(name for path, name in _ISOLATION.items() if nic.find(path) is not None),
+        isolation=_isolation(nic),
         is_connected=nic.find("link[@state='down']") is None,
     )
 
