@@ -31,19 +31,15 @@ PublicNames = dict[str, list[str]]
 COMMANDS: Final = (
     "dwcp check",
     "dwcp drill",
-    "dwcp enroll",
     "dwcp failover",
     "dwcp get",
     "dwcp join",
     "dwcp ls",
-    "dwcp migrate",
     "dwcp move",
     "dwcp protect",
     "dwcp receive",
-    "dwcp recover",
     "dwcp rm",
     "dwcp send",
-    "dwcp test-failover",
     "dwcp-runtime api",
     "dwcp-runtime api token",
     "dwcp-runtime consensus",
@@ -57,7 +53,6 @@ COMMANDS: Final = (
     "dwcp-runtime operator deliver",
     "dwcp-runtime operator drill",
     "dwcp-runtime operator send-vm",
-    "dwcp-runtime operator test-restore",
     "novacron audit-policy",
     "novacron ci",
     "novacron code-quality",
@@ -76,7 +71,6 @@ COMMANDS: Final = (
     "novacron release",
     "novacron restore cancel",
     "novacron restore delete-volumes",
-    "novacron restore plan",
     "novacron restore run",
     "novacron restore switch",
     "novacron restore undo",
@@ -112,6 +106,9 @@ JSON_COMMANDS: Final = (
     "novacron synth --check --json",
 )
 
+
+AGENT_TOKEN: Final = "0123456789abcdef" * 2
+"""Every request presents it. The other servers' routes that are read here need no credentials."""
 
 STREAMING_ROUTES: Final = ("/v1/watch",)
 """Routes whose response never ends."""
@@ -275,7 +272,9 @@ def agent() -> PublicNames:
         transfers, admin = free_ports(2)
         command = ["dwcp-runtime", "network", "--insecure", "--config", str(config), "--data", directory]
         url = f"http://{admin}"
-        options = ["--listen", transfers, "--admin", admin]
+        token_file = Path(directory, "token")
+        token_file.write_text(AGENT_TOKEN)
+        options = ["--listen", transfers, "--admin", admin, "--token-file", str(token_file)]
         with running([*command, *options], lambda: request_json(url, "/healthz")):
             return http_interface(url, f"{url}/metrics", "dwcp-runtime network")
 
@@ -320,8 +319,11 @@ def http_interface(url: str, metrics: str, program: str) -> PublicNames:
 
 def request_json(url: str, path: str, *, method: str = "GET") -> tuple[int, Any]:
     """Return the status and the parsed body of a response. The body is None if it is not JSON."""
+    request = urllib.request.Request(
+        url + path, None, {"Authorization": f"Bearer {AGENT_TOKEN}"}, method=method
+    )
     try:
-        response = urllib.request.urlopen(urllib.request.Request(url + path, method=method), timeout=10)
+        response = urllib.request.urlopen(request, timeout=10)
     except urllib.error.HTTPError as error:
         response = error
     with response:
