@@ -171,3 +171,15 @@ def clone_with_same_uuid(site: Site) -> None:
     assert [point.name for point in list_points(site.received_dir, site.name)] == history
     assert images.is_replicated("scsi0", disks[original])
     assert len(list_points(site.received_dir, clone.vm)) == 1
+
+
+@scenario("accidents: a cron job on the old source exits with 8 after a failover")
+def cron_job_after_failover(site: Site) -> None:
+    region = site.start_region()
+    images, domain = Images(site, site.name), Domain(site)
+    domain.start(sda=images.random("one"))
+    command = site.protect_command(domain.host, "--once", "--json")
+    command[command.index(site.name)] = "--all"
+    assert run_json(command)["late"] is None
+    region.request(f"/v1/vms/{site.name}/takeover", method="POST")
+    assert "Shut down this instance" in run_json(command, 8)["late"]

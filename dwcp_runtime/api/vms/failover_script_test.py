@@ -125,6 +125,15 @@ async def test_instant_recovery_reports_damage_behind_a_cached_checksum(tmp_path
     assert (vm["damaged_points"], vm["takeover"]["by"]) == (1, "ann")
 
 
+async def test_instant_recovery_that_cannot_be_verified_exits_with_8(tmp_path, host, api, store):
+    point = store.seal(definition=json.dumps(QEMU), disks={"vda": b"data"})
+    script = await fetch_script(api, "web-1", f"for=libvirt&atOnce=1&folder={tmp_path}/disks")
+    # The script removes its secret when streaming has finished.
+    (host.programs / "virsh").write_text(f'{LOG_CALL}[ "$1" != secret-undefine ] || rm -r "{point}"\n')
+    code, stderr = await host.run(script)
+    assert (code, "could not be verified again" in stderr, len(host.calls("virsh start"))) == (8, True, 1)
+
+
 async def test_uefi_variables_are_restored_once_and_not_overwritten(host, api, store):
     flash = ["-drive", "if=pflash,file=/old/web_VARS.fd"]
     store.seal(

@@ -32,10 +32,10 @@ def require_permission(encrypted_disks: Sequence[str], *, is_allowed: bool) -> N
 
 def any_is_dm_crypt(paths: Iterable[str | Path | None]) -> bool:
     """Return whether one of these images is a block device that dm-crypt decrypts, directly or below LVM."""
-    for path in filter(None, paths):
+    for path in (Path(each) for each in paths if each):
         # The name of a network disk is not a path on this host.
         with suppress(OSError):
-            status = Path(path).stat()
+            status = path.stat()
             device = f"{os.major(status.st_rdev)}:{os.minor(status.st_rdev)}"
             if stat.S_ISBLK(status.st_mode) and has_dm_crypt_layer(_BLOCK_DEVICES / device):
                 return True
