@@ -49,7 +49,8 @@ _STAND_INS: Final = {
     "curl": """\
 out=/dev/stdout
 while [ $# -gt 1 ]; do [ "$1" != -o ] || out=$2; shift; done
-case "$1" in */takeover) ;; *) cat "$TARGET_ROOT/served/${1##*/}" > "$out" ;; esac""",
+path=${1%%[?]*}
+case "$path" in */takeover) ;; *) cat "$TARGET_ROOT/served/${path##*/}" > "$out" ;; esac""",
     "qemu-img": """\
 case "$1" in
   create) echo overlay > "${10}" ;;

@@ -111,10 +111,7 @@ def test_result_of_the_last_test_failover_is_readable(store):
     assert (drill.by, drill.machines, drill.answered, drill.held) == ("ann", 3, 3, drill.at)
 
 
-def test_state_file_of_the_host_is_readable(store):
-    state = DigestCache.read(store.parent / "db@kvm-1.example.state")
-    assert (state.uuid, state.known["vda"].size, state.known["vda"].unknown_runs()) == (
-        DB,
-        len(disk("db")),
-        [],
-    )
+def test_digest_cache_of_the_host_is_ignored_so_that_all_blocks_are_compared(store):
+    state = store.parent / "db@kvm-1.example.state"
+    assert state.stat().st_size
+    assert DigestCache.read(state) == DigestCache()
