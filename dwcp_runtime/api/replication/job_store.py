@@ -162,10 +162,7 @@ class JobStore:
     async def get(self, id: str) -> JobRecord | None:
         """Return the open or finished job with this ID, if any."""
         async with _translate_errors():
-            client = self.client()
-            # Read in this order: a job can finish between the two reads, but a finished job never reopens.
-            entry = await client.get(OPEN_PREFIX + id) or await client.get(ENDED_PREFIX + id)
-            return None if entry is None else from_json(entry.value, JobRecord)
+            return await read_job(self.client(), id)
 
     async def list_jobs(self) -> list[JobRecord]:
         """Return all jobs in order of creation."""
@@ -261,6 +258,13 @@ class JobStore:
                     await self.client().commit(writes, {key: entry.revision})
                     return True
         raise _unavailable("the schedule is being modified concurrently")
+
+
+async def read_job(client: ConsensusClient, id: str) -> JobRecord | None:
+    """Return the open or finished job with this ID, if any."""
+    # Read in this order: a job can finish between the two reads, but a finished job never reopens.
+    entry = await client.get(OPEN_PREFIX + id) or await client.get(ENDED_PREFIX + id)
+    return None if entry is None else from_json(entry.value, JobRecord)
 
 
 def decode_entries(entries: Iterable[Entry], model: type[_T]) -> Iterator[tuple[_T, Entry]]:

@@ -195,7 +195,7 @@ def _add_schedule_routes(routes: Routes, store: ReplicaStoreClient, jobs: JobSto
         """Create a replication schedule. The first run starts immediately."""
         by = request[CALLER].name
         path = child_path(http_paths.DWCP_TRANSFERS, "check")
-        trial_request = transfer_request(schedules.job_request(body, body.keep - 1))
+        trial_request = transfer_request(schedules.job_request(body, body.keep))
         await store.request("PUT", path, NoneType, query={"check": ""}, json_body=trial_request)
         id = schedule_id(body.region, body.name or body.image)
         stored = ScheduleRecord(id=id, wish=body, by=by, next=await jobs.now())

@@ -32,6 +32,7 @@ from dwcp_runtime.api.replication.job_store import (
     JobStore,
     creation_writes,
     decode_entries,
+    read_job,
     target_key,
 )
 from dwcp_runtime.api.replication.schedules import ScheduleRecord
@@ -126,7 +127,12 @@ class ReplicationWorker:
             if schedule.next > now:
                 fields = {"id": schedule.id, "next": schedule.next.isoformat()}
                 logs.event(_log, "schedule-dated-wrong", level=logging.WARNING, **fields)
-            updated, job = schedules.start_run(schedule, now, token_hex(8))
+            try:
+                last = await read_job(self._job_store.client(), schedule.last) if schedule.last else None
+            except ValueError:
+                # A job in a later version's format is left to its servers.
+                continue
+            updated, job = schedules.start_run(schedule, now, token_hex(8), last)
             writes = creation_writes(job)
             revisions = {
                 **{write.key: ABSENT for write in writes},

@@ -15,6 +15,7 @@ from dwcp_runtime.api.models.images import Replication, ReplicationRequest
 from dwcp_runtime.api.replication.job_state import JobRecord, to_response
 from dwcp_runtime.process.clocks import MAX_SKEW_SECONDS
 from dwcp_runtime.process.json_time import Time
+from dwcp_runtime.transport.wire.errors import ErrorCode
 
 
 class ScheduleRequest(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -71,11 +72,24 @@ class ScheduleRecord(Struct, frozen=True, kw_only=True):
     last: str | None = None
 
 
-def job_request(spec: ScheduleRequest, run_index: int) -> ReplicationRequest:
-    """Return the replication request for the run with the zero-based index `run_index`."""
+def job_request(spec: ScheduleRequest, number: int) -> ReplicationRequest:
+    """Return the request that writes the replica with this number, from 1 to `keep`."""
     name = spec.name or spec.image
-    slot = f"{name}.{run_index % spec.keep + 1}" if spec.keep > 1 else name
-    return ReplicationRequest(image=spec.image, region=spec.region, name=slot)
+    replica = f"{name}.{number}" if spec.keep > 1 else name
+    return ReplicationRequest(image=spec.image, region=spec.region, name=replica)
+
+
+def _oldest_replica(keep: int, last: JobRecord | None) -> int:
+    """Return the number of the replica that the run after `last` replaces."""
+    if keep == 1 or last is None:
+        return 1
+    _, name = last.target
+    number = int(name.rpartition(".")[2])
+    result = to_response(last)
+    # An image that was modified at the destination is no replica, and would fail every later run too.
+    if result.state == "done" or result.code == ErrorCode.PRECONDITION.label:
+        return number % keep + 1
+    return number
 
 
 def is_due(record: ScheduleRecord, now: datetime) -> bool:
@@ -86,8 +100,10 @@ def is_due(record: ScheduleRecord, now: datetime) -> bool:
     return not now < record.next <= now + timedelta(seconds=record.wish.every + MAX_SKEW_SECONDS)
 
 
-def start_run(record: ScheduleRecord, now: datetime, id: str) -> tuple[ScheduleRecord, JobRecord]:
-    """Start a run now, and return the updated schedule and the new job.
+def start_run(
+    record: ScheduleRecord, now: datetime, id: str, last: JobRecord | None
+) -> tuple[ScheduleRecord, JobRecord]:
+    """Start a run now, and return the updated schedule and the new job. `last` is the previous run's job.
 
     The job's deadline is the start of the next run, which supersedes it.
     """
@@ -96,7 +112,7 @@ def start_run(record: ScheduleRecord, now: datetime, id: str) -> tuple[ScheduleR
     next_run = record.next + interval * ((now - record.next) // interval + 1)
     job = JobRecord(
         id=id,
-        order=job_request(record.wish, record.runs),
+        order=job_request(record.wish, _oldest_replica(record.wish.keep, last)),
         by=record.by,
         ordered=now,
         until=next_run,
