@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from http import HTTPStatus
 from types import NoneType
-from typing import Annotated, Final
+from typing import Annotated, Final, Literal
 
 from aiohttp import web
 from msgspec import Meta, Struct, to_builtins
@@ -27,8 +27,8 @@ MAX_PAGE_SIZE: Final = 500
 
 _IMAGE_PATH: Final = http_paths.API_IMAGES + "/{name:any}"
 _CONTENT_PATH: Final = _IMAGE_PATH + "/content"
-_UPLOAD_HEADERS: Final = ("Content-Length", "Content-Range", "Content-Digest", "Repr-Digest")
-"""The headers that describe an upload, which are forwarded to the replica store."""
+_UPLOAD_HEADERS: Final = ("Content-Length", "Content-Range")
+"""The headers that describe an upload's extent, which are forwarded to the replica store."""
 
 _CONTENT_RESPONSE: Final = ResponseSpec(
     media_types=(BINARY,),
@@ -53,7 +53,9 @@ class Preconditions(Struct, frozen=True, kw_only=True, rename="kebab", omit_defa
     """The headers of an upload that protect an existing image."""
 
     if_match: str | None = None
-    if_none_match: str | None = None
+    if_none_match: Literal["*"] | None = None
+    repr_digest: Annotated[str, Meta(min_length=1)] | None = None
+    content_digest: Annotated[str, Meta(min_length=1)] | None = None
 
 
 def add_routes(routes: Routes, store: ReplicaStoreClient) -> None:

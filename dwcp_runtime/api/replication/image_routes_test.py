@@ -199,4 +199,6 @@ async def test_upload_of_unknown_length_replaces_an_image_only_on_request(tmp_pa
 
     assert await pipe(b"complete") == (201, b"complete")
     assert await pipe(b"comp") == (411, b"complete")
+    for useless in ({"Repr-Digest": ""}, {"Content-Digest": ""}, {"If-None-Match": '"tag"'}):
+        assert await pipe(b"comp", **useless) == (400, b"complete")
     assert await pipe(b"new", **{"If-Match": "*"}) == (204, b"new")
