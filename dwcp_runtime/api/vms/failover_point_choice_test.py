@@ -74,7 +74,7 @@ async def test_default_script_says_that_a_newer_point_is_damaged(api, store):
     [
         ("Point=x", 400, "query parameter 'Point' is not supported"),
         ("point=x&point=y", 400, "query parameter 'point' is given twice"),
-        ("point=", 404, ""),
+        ("point=", 400, "point"),
         ("point=null", 404, "null"),
         ("storage=fast", 400, "storage is not supported for qemu"),
         ("for=libvirt&storage=fast", 400, "storage is not supported for libvirt"),

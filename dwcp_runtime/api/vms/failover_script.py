@@ -84,7 +84,7 @@ class StartQuery(
     """The query parameters of `GET /v1/vms/NAME/start`."""
 
     wanted: Annotated[str, Meta(extra_json_schema={"enum": list(TARGETS)})] = ""
-    point: str | None = None
+    point: Annotated[str, Meta(min_length=1)] | None = None
     network: str | None = None
     storage: str | None = None
     cpu: str | None = None
