@@ -49,6 +49,13 @@ async def test_store_token_is_reread_for_every_request(tmp_path):
         assert (await api.request("/v1/images/x", "DELETE", ADMIN.token))[0] == 204
 
 
+async def test_store_without_a_token_is_reported_with_the_option_that_it_lacks(tmp_path):
+    async with node_agent(tmp_path, token=None) as store, running_api(store) as api:
+        status, _, body = await api.request("/v1/vms/web-1", "DELETE", ADMIN.token)
+        assert status == 503
+        assert "start the replica store with --token-file" in body["allowed"]
+
+
 async def test_region_without_a_replica_store_returns_404():
     async with running_api() as api:
         status, _, body = await api.request("/v1/images")

@@ -109,10 +109,12 @@ def from_store_response(
             f"{advice}; see the replica store's log for details",
         )
     if status in _AUTH_STATUSES:
+        # After a 403, no token would help: the replica store itself must be configured.
+        needs_token = status == HTTPStatus.UNAUTHORIZED
         return HttpError(
             HTTPStatus.SERVICE_UNAVAILABLE,
             f"the replica store rejected this server's token: {problem.error}",
-            f"the replica store's token in {token_path}",
+            f"the replica store's token in {token_path}" if needs_token else problem.allowed,
         )
     error, allowed = _translate(status, problem)
     headers = {} if retry_after is None else {"Retry-After": retry_after}
