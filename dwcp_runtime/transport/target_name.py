@@ -40,7 +40,10 @@ def reserved_for_points_message(name: str) -> str:
 def no_space_advice(name: str) -> str:
     """Return advice for the user when there is not enough disk space for the file `name`."""
     if name.startswith(f"{RECOVERY_POINTS_DIR}/"):
-        return "Lower `--keep`, delete recovery points or enlarge the replica store's volume"
+        return (
+            "Lower `--keep`, shorten the replica store's retention policy, delete recovery points or "
+            "enlarge its volume"
+        )
     return "Free some space and send it again"
 
 

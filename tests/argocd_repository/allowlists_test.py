@@ -30,9 +30,14 @@ def fields_in_crd(kind, path):
     ("kind", "prefix", "allowlist", "refused"),
     [
         ("application", "", KNOWN_FIELDS, set()),
-        ("application", "spec.source", SOURCE_FIELDS, {"tagPrefix"}),
+        ("application", "spec.source", SOURCE_FIELDS, {"tagPrefix", "disableExtensionFilter"}),
         ("applicationset", "spec", SPEC_FIELDS, set()),
-        ("applicationset", "spec.generators[]", GENERATOR_FIELDS, {"clusterDecisionResource", "scmProvider"}),
+        (
+            "applicationset",
+            "spec.generators[]",
+            GENERATOR_FIELDS,
+            {"clusterDecisionResource", "oci", "scmProvider"},
+        ),
     ],
 )
 def test_each_field_of_the_crd_is_handled_or_refused_on_purpose(kind, prefix, allowlist, refused):

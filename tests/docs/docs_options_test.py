@@ -26,13 +26,17 @@ def unknown_options(command: Command) -> set[str]:
     """Return the options of `command` that its help does not list."""
     known = command.argv[:1]
     for word in command.argv[1:]:
-        # The help lists a subcommand as "name" or "name (alias)".
-        if not re.search(rf"^ {{2,4}}(?!-)(?:\S+ \()?{re.escape(word)}\b", help_of(*known), re.MULTILINE):
+        if not re.search(rf"^ {{2,4}}(?!-){re.escape(word)}\b", help_of(*known), re.MULTILINE):
             break
         known = (*known, word)
     long = {word.partition("=")[0] for word in command.argv if re.match("--[a-z]", word)}
     short = {f"-{letter}" for word in command.argv if re.match("-[a-z]", word) for letter in word[1:]}
     return (long | short) - set(re.findall(r"(?<![\w-])-[\w-]+", help_of(*known)))
+
+
+def without_removed_names(page: str) -> str:
+    """The upgrade notes end with the table of options that no longer exist."""
+    return page.partition("## Replace the removed names")[0]
 
 
 @pytest.mark.slow
@@ -42,7 +46,8 @@ def test_every_option_in_the_docs_is_in_the_help_of_its_command():
         (page.name, command.text, missing)
         for page in (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))
         for command in parse_commands(
-            page.read_text(), (*ENTRY_POINTS, *PROGRAMS, "argocd", "helm", "git", "pip")
+            without_removed_names(page.read_text()),
+            (*ENTRY_POINTS, *PROGRAMS, "argocd", "helm", "git", "pip"),
         )
         if command.argv[0] in ENTRY_POINTS and (missing := unknown_options(command))
     ]

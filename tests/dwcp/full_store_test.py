@@ -2,7 +2,9 @@
 
 import pytest
 
+from charts_py.contract.settings.dwcp import History
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
+from dwcp_runtime.vms.recovery_points.retention import set_policy
 from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point, list_points
 from dwcp_runtime.vms.recovery_points.stored_vms import delete_point
 from tests.dwcp.small_volume import MIB, volume
@@ -56,8 +58,9 @@ async def test_full_store_frees_partial_data_and_recovers_with_a_lower_keep(volu
         await SourceVm(ends, tmp_path, "neighbor", vda=4 * MIB).sync(1)
         assert large.points == retained
         await large.sync(1)
-        assert len(large.points) == 1
-        assert large.points[0] not in retained
+        first_of_the_day, latest = large.points
+        assert first_of_the_day == retained[0]
+        assert latest not in retained
 
 
 async def test_store_that_stays_full_keeps_the_last_good_point(volume, tmp_path):
@@ -80,6 +83,7 @@ async def test_deleting_the_base_point_unblocks_the_sender(volume, tmp_path):
 
 
 async def test_sender_learns_the_cost_with_the_first_point_and_while_it_does_not_fit(volume, tmp_path):
+    set_policy(volume, History(keep_daily=0))
     async with receiving(volume) as ends:
         large = SourceVm(ends, tmp_path, "large", vda=8 * MIB)
         first = await large.sync(2)

@@ -85,6 +85,8 @@ class FakeKubernetes:
             yield ApiServer(url=f"http://127.0.0.1:{port}", account=account)
 
     async def _handle(self, request: web.Request) -> web.StreamResponse:
+        if request.path == "/version":  # It needs no permission.
+            return web.json_response({"gitVersion": "v1.37.0"})
         self.uses.add(access_of_request(request.method, request.path, request.query))
         if self.requests_until_abort is not None:
             self.requests_until_abort -= 1

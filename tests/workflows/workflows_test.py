@@ -43,5 +43,5 @@ def test_new_repositories_pin_the_helm_and_kustomize_that_the_tests_use():
     assert versions.items() <= variables.items()
     assert f"helm.sh/helm/v4 {versions['HELM_VERSION']}\n" in (ROOT / "tools/go/helm/go.mod").read_text()
     assert (
-        f"kustomize/v5 {versions['KUSTOMIZE_VERSION']} " in (ROOT / "tools/go/kubernetes/go.mod").read_text()
+        f"kustomize/v5 {versions['KUSTOMIZE_VERSION']}\n" in (ROOT / "tools/go/kustomize/go.mod").read_text()
     )
