@@ -40,8 +40,9 @@ from charts_py.resources.prerequisites.prerequisites import (
 MAX_CONCURRENT_REQUESTS: Final = 8
 
 REQUEST_TIMEOUT_SECONDS: Final = 20
+"""The limit for a read together with its login. The user must complete an interactive login beforehand."""
 _TIMEOUT_SECONDS: Final = 3 * REQUEST_TIMEOUT_SECONDS
-"""The limit for a request together with its login. The user must complete an interactive login beforehand."""
+"""The limit for a kubectl command, and for a write, which an admission webhook can delay by 30 seconds."""
 _THROTTLED_SECONDS: Final = 10
 """How long a request is repeated after status 429, which the server also sends while it fills a cache."""
 _MISSING_CONTEXT: Final = re.compile(
@@ -171,14 +172,19 @@ class Proxy:
             raise UserError(_last_line(errors))
 
     def _exchange(self, method: str, path: str, body: str | None, headers: Mapping[str, str]) -> ApiResponse:
+        timeout = REQUEST_TIMEOUT_SECONDS if method == "GET" else _TIMEOUT_SECONDS
         connection = http.client.HTTPConnection("localhost")
         connection.sock = socket.socket(socket.AF_UNIX)
         try:
-            connection.sock.settimeout(_TIMEOUT_SECONDS)
+            connection.sock.settimeout(timeout)
             connection.sock.connect(self._socket)
             connection.request(method, path, body, headers)
             response = connection.getresponse()
             content = response.read().decode(errors="replace")
+        except TimeoutError as error:
+            raise UserError(
+                f"the API server of context {self._context} did not respond within {timeout} s; try again"
+            ) from error
         except (OSError, http.client.HTTPException) as error:
             raise UserError(f"lost the connection to the API server: {error}; try again") from error
         finally:

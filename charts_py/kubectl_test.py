@@ -2,6 +2,7 @@
 
 import json
 import os
+import socket
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from threading import Thread
 
@@ -112,3 +113,12 @@ def test_request_keeps_the_path_of_the_server_and_is_repeated_if_throttled(log_i
         response = log_in(server=f"http://127.0.0.1:{server.server_port}/k8s/clusters/c-1").get(CONFIG_MAPS)
         server.shutdown()
     assert response == {"path": f"/k8s/clusters/c-1{CONFIG_MAPS}"}
+
+
+def test_read_from_a_silent_server_fails_after_the_request_timeout(log_in, monkeypatch):
+    monkeypatch.setattr("charts_py.kubectl.REQUEST_TIMEOUT_SECONDS", 1)
+    # The kernel accepts the connection, and nothing reads from it.
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        kubectl = log_in(server=f"http://127.0.0.1:{server.getsockname()[1]}")
+        with pytest.raises(UserError, match="context lab did not respond within 1 s"):
+            kubectl.get(CONFIG_MAPS)
