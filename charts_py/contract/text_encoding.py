@@ -21,6 +21,11 @@ class UndecodableError(ValueError):
         )
 
 
+def encoding_of(data: bytes) -> str:
+    """Return the name of a file's codec. It is `utf-16` only if the file has a byte-order mark."""
+    return json.detect_encoding(data)
+
+
 def decode(data: bytes, errors: Literal["strict", "replace", "surrogateescape"] = "strict") -> str:
     """Return the text of a file, without its byte-order mark. Line endings stay as they are.
 
@@ -28,11 +33,11 @@ def decode(data: bytes, errors: Literal["strict", "replace", "surrogateescape"] 
         UndecodableError: A byte is invalid, and `errors` has no substitute for it.
     """
     try:
-        return data.decode(json.detect_encoding(data), errors)
+        return data.decode(encoding_of(data), errors)
     except UnicodeDecodeError as error:
         raise UndecodableError(error) from None
 
 
 def encode_like(text: str, original: bytes) -> bytes:
     """Encode the edited text of a file in the encoding of its original content."""
-    return text.encode(json.detect_encoding(original))
+    return text.encode(encoding_of(original))

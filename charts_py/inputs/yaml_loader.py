@@ -17,6 +17,7 @@ from typing import Any, Final
 import yaml
 
 from charts_py.contract.manifest import MAX_DEPTH
+from charts_py.contract.text_encoding import encoding_of
 from charts_py.inputs.positions import Mark, Node
 from charts_py.inputs.text import MAX_FILE_BYTES, decode_text
 from charts_py.inputs.yaml_document import DocumentReader, NextEvent
@@ -31,6 +32,8 @@ MAX_ALIAS_FACTOR: Final = 100
 """Aliases may add this many times the size of a file, up to `MAX_ALIAS_BYTES`."""
 MAX_ALIAS_BYTES: Final = 4 * 1024 * 1024
 
+_ENCODINGS: Final = ("utf-8", "utf-8-sig", "utf-16")
+"""Those that kubectl and Argo CD read."""
 _SEPARATOR: Final = re.compile(r"\n---[ \t]*(?:#.*)?(?=\n|\Z)|\n(?=---)")
 """Matches a separator line, or stops before a line that continues after its `---`, which kubectl refuses."""
 _WHITESPACE: Final = re.compile(r"\s*")
@@ -50,7 +53,7 @@ class Document:
     duplicate_keys: tuple[DuplicateKeyError, ...] = ()
     """The last value of such a key counts."""
     ambiguities: tuple[YamlError, ...] = ()
-    """The places that kubectl and PyYAML, which release 3.2 used, read differently."""
+    """The places that kubectl and PyYAML read differently."""
     text: str = ""
     lines_before: int = 0
     """The number of lines in the file above `text`."""
@@ -79,7 +82,7 @@ def load_documents(content: bytes | str) -> list[Document]:
     try:
         if len(content) > MAX_FILE_BYTES:
             raise ValueError(f"the file is larger than {MAX_FILE_BYTES >> 20} MiB; split it")
-        text = content if isinstance(content, str) else decode_text(content)
+        text = content if isinstance(content, str) else _decode(content)
         texts = list(islice(_split(text), MAX_DOCUMENTS + 1))
         if len(texts) > MAX_DOCUMENTS:
             raise ValueError(f"the file has more than {MAX_DOCUMENTS:,} documents; split it")
@@ -188,6 +191,14 @@ class _FileReader:
             return get_event()
 
         return next_event
+
+
+def _decode(content: bytes) -> str:
+    if encoding_of(content) not in _ENCODINGS:
+        raise ValueError(
+            "kubectl and Argo CD read only UTF-8, and UTF-16 with a byte-order mark; save the file as UTF-8"
+        )
+    return decode_text(content)
 
 
 def _split(text: str) -> Iterator[tuple[int, str]]:

@@ -45,7 +45,7 @@ _PYYAML: Final[Any] = yaml.resolver.Resolver()
 
 @lru_cache(maxsize=1 << 14)
 def plain_scalar(text: str) -> tuple[Scalar, bool]:
-    """Return the value of an unquoted scalar, and whether PyYAML, which release 3.2 used, disagrees.
+    """Return the value of an unquoted scalar, and whether PyYAML disagrees.
 
     Raises:
         ValueError: JSON has no such value.

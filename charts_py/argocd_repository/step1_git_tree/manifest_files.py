@@ -79,7 +79,7 @@ def parse_file(content: bytes) -> ManifestFile:
                 )
             )
             duplicate_keys += map(_problem, written.duplicate_keys)
-        elif not text(written.value, "kind") and (documents or keys == {b"apiVersion", b"kind", b"metadata"}):
+        elif not text(written.value, "kind") and (documents or keys == _OBJECT_KEYS):
             stray_documents.append(stray_document(written.line))
     return ManifestFile(
         documents=tuple(documents),
