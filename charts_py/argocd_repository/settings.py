@@ -15,6 +15,7 @@ from charts_py.contract.schema.json_schema import json_schema
 from charts_py.contract.schema.load import load
 from charts_py.contract.schema.setting import setting
 from charts_py.contract.settings.waiver import Waiver
+from charts_py.contract.text_encoding import decode
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.fleet.schema_problems import find_schema_problems
 from charts_py.fleet.yaml_reader import read_yaml
@@ -73,7 +74,7 @@ def parse_settings(content: bytes | None) -> Settings:
     Raises:
         FleetError: The file is invalid.
     """
-    if content is None or all(line.lstrip()[:1] in b"#" for line in content.splitlines()):
+    if content is None or all(line.lstrip()[:1] in "#" for line in decode(content, "replace").splitlines()):
         return Settings()
     document = read_yaml(content, FILE)
     if document.root is None or document.problems:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from charts_py.argocd_repository.settings import FILE, Settings
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.settings.waiver import Waiver
+from charts_py.contract.text_encoding import decode
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.review.model import NotEvaluated, OtherFile, Report, Risk
 from charts_py.review.review import sort_verdicts
@@ -47,7 +48,7 @@ def with_settings_change(report: Report, old_content: bytes | None, new_content:
         f"{FILE} changes, which decides what this review reads and accepts",
         "check its diff. New waivers and clusters apply at once, and other settings apply after the merge",
     )
-    diff = text_diff(*((content or b"").decode(errors="replace") for content in (old_content, new_content)))
+    diff = text_diff(*(decode(content or b"", "replace") for content in (old_content, new_content)))
     other_files = [
         OtherFile(path=FILE, diff=diff),
         *(file for file in report.other_files if file.path != FILE),

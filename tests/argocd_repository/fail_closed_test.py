@@ -225,6 +225,16 @@ def test_unrelated_yaml_in_a_plain_directory_is_ignored_as_in_argo_cd(repository
     assert (repository.diff_exit_code(), repository.run("validate", "out")[0]) == (0, 0)
 
 
+def test_changed_settings_in_utf_16_are_shown_as_text(repository):
+    report = repository.diff(SHOP, {SETTINGS: "exclude: [out/shop]\r\n".encode("utf-16")})
+    assert "+exclude: [out/shop]" in report["other_files"][0]["diff"]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_settings_with_a_byte_order_mark_may_have_only_comments(repository, encoding):
+    assert repository.validate({**SHOP, SETTINGS: "# None yet.\r\n".encode(encoding)})["findings"] == []
+
+
 def test_new_exclusion_applies_only_after_the_merge(repository):
     report = repository.diff(SHOP, {SETTINGS: {"exclude": ["out/shop"]}, "out/shop/data.yaml": None})
     assert dangers(report) == {"data-deleted"}

@@ -121,7 +121,7 @@ class ManifestRepository:
     root: Path
 
     def write(self, files):
-        """Write text, an object or a list of objects to each path. None deletes the file."""
+        """Write text, bytes, an object or a list of objects to each path. None deletes the file."""
         for name, content in files.items():
             path = self.root / name
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -129,6 +129,8 @@ class ManifestRepository:
                 path.unlink()
             elif isinstance(content, str):
                 path.write_text(content)
+            elif isinstance(content, bytes):
+                path.write_bytes(content)
             else:
                 documents = content if isinstance(content, list) else [content]
                 path.write_text(yaml.safe_dump_all(documents, sort_keys=False))
