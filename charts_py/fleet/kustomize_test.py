@@ -44,3 +44,9 @@ def test_build_without_options_has_the_limits_of_the_renderer(tools, tmp_path, m
     (tmp_path / "kustomization.yaml").write_text("configMapGenerator: [{name: a}]")
     with pytest.raises(kustomize.BuildError, match="did not finish within 0 seconds"):
         kustomize.build(tmp_path / "kustomization.yaml")
+
+
+def test_base_with_a_file_url_is_refused_with_the_remedy(tools, tmp_path):
+    commit(tmp_path, {"kustomization.yaml": "resources: ['file:///srv/shared//base']"})
+    with pytest.raises(kustomize.BuildError, match=r"file:///srv/shared//base is not .* a relative path"):
+        kustomize.build(tmp_path / "kustomization.yaml")

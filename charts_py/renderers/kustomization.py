@@ -190,6 +190,8 @@ class Staging:
 
 def split_git_base(url: str) -> tuple[str, str, str]:
     """Return the repository, the revision and the directory of a remote base."""
+    if url.startswith("file://"):
+        raise NotRenderedError(f"The base {url} is not supported.", "Refer to it by a relative path.")
     address, _, query = url.partition("?")
     match = _GIT_BASE.fullmatch(address)
     if not match:
