@@ -16,6 +16,7 @@ from typing import Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.program.wording import format_size
 from charts_py.inputs.yaml_errors import YamlError
 from charts_py.inputs.yaml_loader import load_value
 from charts_py.output.canonical import format_string, to_yaml
@@ -123,7 +124,7 @@ def build_chart(regions: Mapping[str, Mapping[str, bytes]], version: str) -> dic
         limit = max(1, (_MAX_SECRET_BYTES - _RESERVED_BYTES) * len(regions) // size - 1)
         raise UserError(
             f"a chart with {len(regions)} regions cannot be installed: Helm's release Secret would be "
-            f"{size / 2**20:.1f} MiB, and Kubernetes allows 1 MiB. Package at most {limit} regions "
+            f"{format_size(size)}, and Kubernetes allows 1 MiB. Package at most {limit} regions "
             "per chart: "
             f"novacron package helm {' '.join(list(regions)[:2])}"
         )

@@ -282,8 +282,8 @@ def _advance(
             recovery.owner.delete(request)
             return WaitReason("its download is starting again")
     if request is not None and not velero.is_finished(request):
-        copied = velero.copied_mebibytes(recovery.cluster, request)
-        return WaitReason(f"{copied} MiB downloaded", _start_download_pod(recovery, request, pod))
+        copied = velero.copied_size(recovery.cluster, request)
+        return WaitReason(f"{copied} downloaded", _start_download_pod(recovery, request, pod))
     if request is not None and (failure := velero.failure(recovery.cluster, request)):
         raise VolumeError(failure)
 

@@ -10,6 +10,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.accessors import integer, mapping, text, texts
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.program.wording import format_size
 from charts_py.resources.backup.locations import velero_object
 from charts_py.resources.backup.restore import RUN_LABEL, VELERO_RESTORE_LABEL, restore_name
 from charts_py.restore.cluster import Cluster
@@ -84,9 +85,9 @@ def failure(cluster: Cluster, request: Manifest) -> str | None:
     )
 
 
-def copied_mebibytes(cluster: Cluster, request: Manifest) -> int:
+def copied_size(cluster: Cluster, request: Manifest) -> str:
     downloads = _downloads_of(cluster, request) if request["kind"] == "Restore" else [request]
-    return sum(integer(each, "status", "progress", "bytesDone", default=0) for each in downloads) >> 20
+    return format_size(sum(integer(each, "status", "progress", "bytesDone", default=0) for each in downloads))
 
 
 def _downloads_of(cluster: Cluster, restore: Manifest) -> list[Manifest]:
@@ -105,7 +106,7 @@ def run_restore(owner: Owner, restore: Manifest) -> str | None:
         live = cluster.find(_RESTORES, name, names.VELERO_NAMESPACE) or live
         if is_finished(live):
             return None
-        return f"Restore {name} is running ({copied_mebibytes(cluster, live)} MiB copied)"
+        return f"Restore {name} is running ({copied_size(cluster, live)} copied)"
 
     owner.retry_until_done(obstacle)
     return failure(cluster, live)

@@ -136,7 +136,7 @@ def _restore_with_full_disk(lab: Lab) -> None:
 
 def _start_over(lab: Lab) -> None:
     def resume_downloads(line: str) -> bool:
-        if "MiB downloaded" in line:
+        if "B downloaded" in line:
             lab.site.storage.slow_claims = set()
         return False
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from datetime import datetime
 from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands, snapshot_restore
+from dwcp_runtime.operator.decisions.conditions import parse_time
 from dwcp_runtime.operator.kube.kind import RESTORES
 
 SCHEDULE_LABEL: Final = "velero.io/schedule-name"
@@ -40,7 +40,7 @@ class SourceBackup:
 def newest_backup(backups: Iterable[Manifest]) -> SourceBackup | None:
     """Return the newest completed backup from this region's own schedules, or None."""
     candidates = [
-        SourceBackup(name=each["metadata"]["name"], started_at=_parse_time(each["status"]["startTimestamp"]))
+        SourceBackup(name=each["metadata"]["name"], started_at=parse_time(each["status"]["startTimestamp"]))
         for each in backups
         if (each.get("status") or {}).get("phase") == "Completed"
         and str(each["metadata"].get("labels", {}).get(SCHEDULE_LABEL, "")).startswith(f"{names.PRODUCT}-")
@@ -102,7 +102,3 @@ def failure_reason(restore: Manifest) -> str | None:
 
 def _status(restore: Manifest) -> dict[str, Any]:
     return restore.get("status") or {}
-
-
-def _parse_time(timestamp: str) -> float:
-    return datetime.fromisoformat(timestamp).timestamp()
