@@ -35,7 +35,7 @@ def removed(outcome):
 @pytest.mark.parametrize(
     ("options", "reason"),
     [
-        (["--archive"], "use --delete with a current version"),
+        (["--archive"], "use --delete to remove it"),
         ([*MIRROR, "--max-delete", "3"], "--max-delete allows 3"),
         ([*MIRROR, "--exclude", "*.keep"], "moved/in/b.keep"),
         ([*MIRROR, "--exclude", "moved/"], "a pattern excludes it"),
