@@ -73,11 +73,18 @@ class ServedDirectory:
     """The boundary of a download: the files in `root`, except for the receiver's internal files."""
 
     root: Path
+    named: Path | None = None
+    """In a directory download, the real path of that directory. Nothing outside it is read."""
 
     def check(self, real_path: str) -> None:
         # The top directory contains the internal files.
         if not resolve_within(self.root, [real_path]):
             raise PathRefusedError(SYMLINK_LOOP)
+        if self.named is not None and not Path(real_path).is_relative_to(self.named):
+            raise PathRefusedError(
+                "the symlink points outside the directory; download it by its own name, skip it with "
+                "--exclude, or get the link itself with --archive"
+            )
 
 
 class NamedPaths:

@@ -6,6 +6,7 @@ Both sides use these rules:
   what to remove, and exactly that is removed. This includes entries that are in the way because a file has
   become a directory, or the reverse. The listing is first translated to the sender's spelling of each name;
   see `spelling`. A source directory without files removes nothing, because it may be an unmounted volume.
+  For subdirectories, see `unmounted_directories`.
 - Without an explicit request, a receiver removes only single entries: a file or link where a directory is to
   be created, or an empty directory. rsync does the same without `--delete` and `--force`.
 """
@@ -32,12 +33,31 @@ _KEPT: Final = "the existing entry was kept; see --delete"
 
 
 def empty_source_reason(*, is_download: bool) -> str:
-    """Return the message for a source directory without files whose mirror was kept."""
+    """Return the message for a directory without files whose mirror was kept."""
     command = "rm -r" if is_download else "dwcp rm -r"
     return (
-        "the directory has no files, so --delete removed nothing from its mirror; check that its volume is "
-        f"mounted, or empty the mirror with `{command}`"
+        "the source directory has no files, so --delete removed nothing from its mirror; check that its "
+        f"volume is mounted, or empty the mirror with `{command}`"
     )
+
+
+def unmounted_directories(empty: Mapping[str, float], removed: Iterable[tuple[str, int]]) -> set[str]:
+    """Return the empty source directories that are older than a file that would be removed from their mirror.
+
+    Deleting a file updates its directory's modification time, so such a directory never held that file. A
+    spool that was emptied is newer than its files, whereas a bare mount point predates its volume's writes.
+
+    Args:
+        empty: The modification time of each empty directory, by its name at the receiver.
+        removed: The name and modification time of each file that would be removed.
+    """
+    unmounted: set[str] = set()
+    for name, modified in removed:
+        directory = name
+        while directory := directory.rpartition("/")[0]:
+            if directory in empty and empty[directory] < modified:
+                unmounted.add(directory)
+    return unmounted
 
 
 class Excluder(Protocol):

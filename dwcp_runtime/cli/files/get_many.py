@@ -229,7 +229,8 @@ class _GetMany:
         self.changes.extend(
             (str(local_path / relative_name), change) for relative_name, change in outcome.changes
         )
-        if arguments.archive and not arguments.dry_run:
+        # A mirror that was kept does not get the permissions of a bare mount point.
+        if arguments.archive and not arguments.dry_run and not (is_empty and outcome.skipped):
             await asyncio.to_thread(self._set_attributes, local_path, outcome.report.get("itself", entry))
 
     def _set_attributes(self, path: Path, entry: list[Any]) -> None:

@@ -42,8 +42,21 @@ def test_empty_source_deletes_nothing(tmp_path, dwcp, command, members, options)
     result = json.loads(line)
     assert (code, files(mirror) >= {"a", "sub/b"}) == (8, True), stderr
     assert "remove" not in [each["change"] for each in result["changes"]]
-    (left,) = result["left"]
-    assert left["reason"].endswith("`dwcp rm -r`" if command == "send" else "`rm -r`")
+    (reason,) = {each["reason"] for each in result["left"]}
+    assert reason.endswith("`dwcp rm -r`" if command == "send" else "`rm -r`")
+
+
+@pytest.mark.parametrize("command", ["send", "get"])
+def test_kept_mirror_does_not_get_the_permissions_of_a_mount_point(tmp_path, dwcp, command):
+    local, remote = tmp_path / "here", tmp_path / "there/data"
+    source, mirror = (local, remote) if command == "send" else (remote, local)
+    write(mirror, "private")
+    write(source, "./")
+    mirror.chmod(0o700)
+    source.chmod(0o755)
+    paths = [f"{local}/", "{}/data"] if command == "send" else ["{}/data/", local]
+    code, _, stderr = dwcp(command, *paths, "--archive", "--delete")
+    assert (code, stderr.count("has no files"), mirror.stat().st_mode & 0o777) == (8, 1, 0o700)
 
 
 def test_get_keeps_the_mirror_if_the_peer_would_empty_it(tmp_path, dwcp, monkeypatch):
@@ -51,7 +64,11 @@ def test_get_keeps_the_mirror_if_the_peer_would_empty_it(tmp_path, dwcp, monkeyp
     monkeypatch.setattr(MultiFileSender, "_spare_mirrors_of_empty_sources", lambda self: self._removal)
     write(tmp_path, "there/data/sub/", "here/a")
     code, _, stderr = dwcp("get", "{}/data/", tmp_path / "here", "--delete")
-    assert (code, files(tmp_path / "here"), "data/: the directory has no files" in stderr) == (8, {"a"}, True)
+    assert (code, files(tmp_path / "here"), "data/: the source directory has no files" in stderr) == (
+        8,
+        {"a"},
+        True,
+    )
 
 
 def test_empty_source_among_several_keeps_only_its_own_mirror(tmp_path, dwcp):
@@ -62,6 +79,53 @@ def test_empty_source_among_several_keeps_only_its_own_mirror(tmp_path, dwcp):
     assert files(tmp_path / "there/x") == {"a/old", "a/deep/new", "ab/deep/new"}
     assert dwcp("rm", "-r", "{}/x/a")[0] == 0
     assert dwcp("send", "--delete", tmp_path / "a", tmp_path / "ab", "{}/x/")[0] == 0
+
+
+@pytest.mark.parametrize("command", ["send", "get"])
+@pytest.mark.parametrize("options", [[], ["--archive"]])
+def test_unmounted_subdirectory_keeps_its_mirror_but_an_emptied_one_does_not(
+    tmp_path, dwcp, command, options
+):
+    local, remote = tmp_path / "here", tmp_path / "there/data"
+    source, mirror = (local, remote) if command == "send" else (remote, local)
+    paths = [f"{local}/", "{}/data"] if command == "send" else ["{}/data/", local]
+    write(source, "kept", "gone", "spool/job", "spool/deep/job", "disk/deep/photo")
+    (source / "disk").chmod(0o700)
+    assert dwcp(command, *paths, "--archive")[0] == 0
+    (source / "gone").unlink()
+    for name in ("spool", "disk"):
+        shutil.rmtree(source / name)
+        (source / name).mkdir()
+    # The mount point was created before its volume was written to.
+    os.utime(source / "disk", (1, 1))
+    (source / "disk").chmod(0o555)
+    for _ in range(2):
+        code, _, stderr = dwcp(command, *paths, "--delete", *options)
+        assert (code, files(mirror)) == (8, {"kept", "disk/deep/photo"})
+        assert stderr.count("the source directory has no files") == stderr.count("data/disk: ") == 1
+        assert (mirror / "disk").stat().st_mode & 0o777 == 0o700
+    shutil.rmtree(mirror / "disk")
+    assert dwcp(command, *paths, "--delete", *options)[0] == 0
+
+
+def test_empty_subdirectory_does_not_hold_back_the_files_of_another_source(tmp_path, dwcp):
+    write(tmp_path, "a/file", "a/sub/", "b/sub/new", "there/x/sub/old")
+    os.utime(tmp_path / "a/sub", (1, 1))
+    assert dwcp("send", "--delete", f"{tmp_path}/a/", f"{tmp_path}/b/", "{}/x")[0] == 0
+    assert files(tmp_path / "there/x") == {"file", "sub/new"}
+
+
+def test_download_follows_no_symlink_out_of_the_named_directory(tmp_path, dwcp):
+    write(tmp_path / "there", "site/page", "site-dumps/db")
+    write(tmp_path, "here/site/db")
+    for name, target in {"copy": "page", "db": "../site-dumps/db", "dumps": "../site-dumps"}.items():
+        (tmp_path / "there/site" / name).symlink_to(target)
+    code, _, stderr = dwcp("get", "--delete", "{}/site", tmp_path / "here")
+    assert (code, stderr.count("the symlink points outside the directory")) == (8, 2)
+    assert files(tmp_path / "here/site") == {"page", "copy", "db"}
+    assert (tmp_path / "here/site/db").read_text() == "here/site/db"
+    assert dwcp("get", "{}/site/dumps", tmp_path / "named")[0] == 0
+    assert files(tmp_path / "named") == {"dumps/db"}
 
 
 def test_symlinks_out_of_a_directory_are_reported_and_keep_their_copies(tmp_path, dwcp):

@@ -123,7 +123,7 @@ class GetServer:
             SendRequest(
                 path=directory,
                 name=directory.name,
-                boundary=ServedDirectory(self._root.resolve()),
+                boundary=ServedDirectory(self._root.resolve(), directory),
                 is_download=True,
                 peer=peer,
                 streams=(max(1, min(int(low), MAX_STREAMS)), max(1, min(int(high), MAX_STREAMS))),

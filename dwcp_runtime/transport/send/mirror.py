@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import stat
 from collections.abc import Mapping, Sequence
+from typing import Any
 
 from dwcp_runtime.transport import removal, spelling
 from dwcp_runtime.transport.query.client import QueryClient
@@ -29,6 +31,7 @@ class MirrorPlanner:
         filters: Filters,
         *,
         follows_symlinks: bool,
+        is_download: bool,
     ) -> None:
         self._query_client = query_client
         self._bundles = bundles
@@ -37,6 +40,7 @@ class MirrorPlanner:
         self._filters = filters
         self._patterns = RespelledPatterns(filters)
         self._follows_symlinks = follows_symlinks
+        self._is_download = is_download
         self._shadowed: set[str] = set()
         self._source_parents = {each.name.rpartition("/")[0] for each in sources if len(sources) > 1}
         """Directories in which the sources may collide with each other. The first plan checks them."""
@@ -73,6 +77,7 @@ class MirrorPlanner:
         if subdirectories:
             contents = (await self._query_client.query("list", subdirectories, deep=True)).entries
             remote = removal.group_by_directory(contents) | remote
+            listed += contents
 
         def is_local(name: str) -> bool:
             directory, _, basename = name.rpartition("/")
@@ -89,6 +94,31 @@ class MirrorPlanner:
             unidentified={name: each.unidentified[0] for name, each in matches.items() if each.unidentified},
         )
         plan.refused.update(collisions)
+        empty = {
+            # A directory on the command line is spared regardless of its age.
+            each.name: each.status.st_mtime_ns if each.parent else -math.inf
+            for each in directories
+            if not each.members
+            and each.name in local
+            # Another source may have members in the same directory.
+            and not any(is_local(member_name(each.name, name)) for name in local[each.name].names)
+        }
+        return self._spare_unmounted(plan, empty, listed)
+
+    def _spare_unmounted(
+        self, plan: RemovalPlan, empty: Mapping[str, float], listed: Sequence[Sequence[Any]]
+    ) -> RemovalPlan:
+        """Return the plan without the removals in the `empty` directories that seem to be mount points."""
+        names = set(plan.names)
+        removed = (
+            (name, modified)
+            for name, mode, _, modified, *_ in listed
+            if name in names and not stat.S_ISDIR(mode)
+        )
+        for directory in sorted(removal.unmounted_directories(empty, removed)):
+            plan = plan.outside(directory)
+            # A refused name is not sent, so the mirror does not get the mount point's permissions either.
+            plan.refused[directory] = removal.empty_source_reason(is_download=self._is_download)
         return plan
 
     async def _match_spellings(

@@ -120,7 +120,12 @@ class MultiFileSender:
         self._comparison = Comparison(self._listing, self._bundles, self._progress, checksum=checksum)
         self._query_client = QueryClient(dial=dial, peer=request.peer, retry_timeout=request.retry_timeout)
         self._mirror = MirrorPlanner(
-            self._query_client, self._bundles, self._sources, filters, follows_symlinks=not archive
+            self._query_client,
+            self._bundles,
+            self._sources,
+            filters,
+            follows_symlinks=not archive,
+            is_download=request.is_download,
         )
         self._disk_lock = asyncio.Lock()
         self._removal = RemovalPlan()
@@ -322,6 +327,8 @@ class MultiFileSender:
         """Return the entry that restores a directory's attributes, or None if nothing has changed them."""
         local = directory.local_entry
         if local is None or not self._listing.archive or directory.name in self._mirrored:
+            return None
+        if is_below(local.entry.name, self._blocked):
             return None
         is_touched = local.entry.name in self._bundles.touched
         self._bundles.touched.discard(local.entry.name)
