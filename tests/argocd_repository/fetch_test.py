@@ -1,6 +1,7 @@
 """Only `--fetch` makes `novacron diff` and `novacron validate` use the network."""
 
 import json
+import shutil
 import subprocess
 
 import pytest
@@ -86,7 +87,9 @@ def test_fetch_fills_the_cache_from_a_chart_repository_a_registry_and_a_git_serv
     assert (run(*DIFF), run(*VALIDATE), server.requests) == (fetched, validation, [])
 
 
-def test_remote_base_of_a_fleet_is_downloaded_by_synth_but_by_the_diff_only_with_fetch(server, tmp_path):
+def test_remote_base_of_a_fleet_is_downloaded_by_synth_but_by_the_diff_only_with_fetch(
+    server, tmp_path, cache_directory
+):
     (tmp_path / "fleet").mkdir()
     fleet = SmallFleet.create(tmp_path / "fleet")
     kustomization = f"{publish_base(server, 'settings')}\nnamespace: shop"
@@ -94,6 +97,9 @@ def test_remote_base_of_a_fleet_is_downloaded_by_synth_but_by_the_diff_only_with
     fleet.set_objects()
     assert server.requests
     server.requests.clear()
+    assert fleet.report(code=0)["risks"] == []  # Synth has filled the cache.
+
+    shutil.rmtree(cache_directory)
     (risk,) = fleet.report(code=1)["risks"]
     assert "--fetch" in risk["fix"]
     assert server.requests == []
