@@ -57,7 +57,7 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
                 f"(default: ${commands.HOSTS_VARIABLE})"
             ),
             "--token-file FILE": "file with a token that authorizes clients at any address to start and "
-            "cancel transfers. Without it, the agent serves no recovery points",
+            "cancel transfers. Without it, the agent serves no VM disks or configurations",
         },
     )
     parser.set_defaults(
