@@ -70,7 +70,7 @@ async def _protect(options: ProtectOptions) -> int:
     @contextmanager
     def protecting(vm: LocalVm) -> Iterator[Protector]:
         vm_options = _options_for_vm(options, vm.name, lambda: len(host.running()))
-        with claim_vm(vm.name, options.request.peer, by_name=False):
+        with claim_vm(vm.name, options.request.peer, by_name=False, exclusions=vm_options.exclusions):
             digest_file = protect_run.digest_file_for(options, vm.name)
             reporter = ProtectReporter(vm.name, as_json=options.as_json)
             yield protect_run.create_protector(vm_options, digest_file, reporter)

@@ -14,7 +14,7 @@ from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.vms.errors import NoDisksError, PermanentError, RetryableError, VmUnavailableError
 from dwcp_runtime.vms.protect import discovery, host_resources
-from dwcp_runtime.vms.protect.discovery import LocalVm, claim_vm, receiver_id
+from dwcp_runtime.vms.protect.discovery import Exclusions, LocalVm, claim_vm, receiver_id
 from dwcp_runtime.vms.protect.final_point import FinalPoint
 from dwcp_runtime.vms.protect.state_directory import digest_file
 
@@ -136,7 +136,10 @@ async def test_protecting_one_vm_warns_once_about_unprotected_vms(running_vms, t
     monkeypatch.setattr(protect_run, "notify", messages.append)
     running_vms += ["cron", "db", "forgotten", "web"]
     (tmp_path / "cron@there").touch()
-    with registered_as_protected("db", RECEIVER, tmp_path), claim_vm("web", "elsewhere", by_name=False):
+    with (
+        registered_as_protected("db", RECEIVER, tmp_path, Exclusions()),
+        claim_vm("web", "elsewhere", by_name=False),
+    ):
         for _ in range(100):
             await asyncio.sleep(0.01)
             if messages:

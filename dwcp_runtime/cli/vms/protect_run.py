@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import platform
 import time
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -30,7 +31,14 @@ from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.vms.errors import PermanentError, VmBusyError, VmError
 from dwcp_runtime.vms.protect import certificate_renewal, proxmox, state_directory
-from dwcp_runtime.vms.protect.discovery import active_claims, claim_vm, list_local_vms
+from dwcp_runtime.vms.protect.discovery import (
+    WHOLE_VM_VARIABLE,
+    Exclusions,
+    active_claims,
+    claim_vm,
+    list_local_vms,
+    with_claimed_exclusions,
+)
 from dwcp_runtime.vms.protect.disk_source import DigestCache
 from dwcp_runtime.vms.protect.final_point import FinalPoint
 from dwcp_runtime.vms.protect.libvirt import LibvirtVm
@@ -90,6 +98,11 @@ class ProtectOptions:
     tls: Path | None = None
     """The directory with this host's certificate, which is renewed while the command runs."""
 
+    @property
+    def exclusions(self) -> Exclusions:
+        """Meaningful only in the options of a single VM."""
+        return Exclusions(disks=tuple(self.excludes), tpm=self.without_tpm)
+
 
 def run(options: ProtectOptions) -> int:
     with user_errors(PointsError):
@@ -97,7 +110,18 @@ def run(options: ProtectOptions) -> int:
     create_state_dir(options.state_dir)
     if options.qmp is not None:
         digest_file = socket_digest_file(digest_file, options.qmp)
+    elif options.interval is None and WHOLE_VM_VARIABLE not in os.environ:
+        options = _with_exclusions_of_service(options)
     return run_async(_protect(options, digest_file))
+
+
+def _with_exclusions_of_service(options: ProtectOptions) -> ProtectOptions:
+    with user_errors(OSError):
+        claims = active_claims()
+    excluded = with_claimed_exclusions(
+        options.exclusions, claims, vm=options.request.name, receiver=options.request.peer
+    )
+    return replace(options, excludes=excluded.disks, without_tpm=excluded.tpm)
 
 
 def create_state_dir(directory: Path) -> None:
@@ -131,7 +155,9 @@ async def _protect(options: ProtectOptions, digest_file: Path) -> int:
     with ExitStack() as stack:
         if options.interval and options.qmp is None:
             stack.enter_context(
-                registered_as_protected(options.request.name, options.request.peer, options.state_dir)
+                registered_as_protected(
+                    options.request.name, options.request.peer, options.state_dir, options.exclusions
+                )
             )
         try:
             await watch(work, options, lambda: [protector])
@@ -392,14 +418,16 @@ def _persistent_notices(view: PointInTimeView) -> Iterator[str]:
 
 
 @contextmanager
-def registered_as_protected(vm: str, receiver: str, state_dir: Path) -> Iterator[None]:
+def registered_as_protected(
+    vm: str, receiver: str, state_dir: Path, exclusions: Exclusions
+) -> Iterator[None]:
     """Register that this process replicates the VM, so that other `dwcp protect` processes can see it.
 
     After a delay, warn once about running VMs that no process replicates.
     """
     with ExitStack() as stack:
         with suppress(OSError):
-            stack.enter_context(claim_vm(vm, receiver, by_name=True))
+            stack.enter_context(claim_vm(vm, receiver, by_name=True, exclusions=exclusions))
         warning_task = asyncio.ensure_future(_warn_about_unprotected(receiver, state_dir))
         stack.callback(warning_task.cancel)
         yield

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import signal
 from collections.abc import Sequence
 from typing import Any, Final
 
 from dwcp_runtime.vms.errors import PermanentError, RetryableError, VmError
 from dwcp_runtime.vms.move.decision import ActiveElsewhereError
+from dwcp_runtime.vms.protect.discovery import WHOLE_VM_VARIABLE
 from dwcp_runtime.vms.protect.host_resources import BUSY_MESSAGE
 from dwcp_runtime.vms.recover.region_client import RegionClient
 from dwcp_runtime.vms.recovery_models import BootOrderVm
@@ -56,6 +58,7 @@ class SyncRunner:
     async def _run(self, *, quiet: bool) -> dict[str, Any]:
         process = await asyncio.create_subprocess_exec(
             *self._command,
+            env={**os.environ, WHOLE_VM_VARIABLE: "1"},
             stdin=asyncio.subprocess.DEVNULL,
             stdout=asyncio.subprocess.PIPE,
             # Hide the warning that a guest that has shut down could not be quiesced.

@@ -1,7 +1,7 @@
 """Discovers the VMs of this host under libvirt or Proxmox VE, and decides which of them to replicate.
 
 A process that replicates a VM continuously holds a claim on it: a file that is locked until the process
-exits.
+exits. The file contains what the process excludes from the VM.
 """
 
 from __future__ import annotations
@@ -10,12 +10,13 @@ import fcntl
 import os
 import tempfile
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Final
 
+import msgspec
 from blake3 import blake3
 
 from dwcp_runtime.vms.protect import proxmox
@@ -26,6 +27,9 @@ from dwcp_runtime.vms.recovery_points.store_layout import decode_vm_name, encode
 _UUID_CHARACTERS: Final = 36
 
 _TEMP_PREFIX: Final = "."
+
+WHOLE_VM_VARIABLE: Final = "DWCP_WHOLE_VM"
+"""`dwcp move` sets this for its syncs. The VM must arrive whole, whatever the host's service excludes."""
 
 
 @dataclass(frozen=True, order=True)
@@ -76,6 +80,18 @@ def unmatched_patterns(patterns: Sequence[str], names: Collection[str]) -> list[
 
 
 @dataclass(frozen=True, kw_only=True)
+class Exclusions:
+    """The parts of a VM that stay on the host."""
+
+    disks: tuple[str, ...] = ()
+    """Shell patterns for the names of disks."""
+    tpm: bool = False
+
+
+_NO_EXCLUSIONS: Final = Exclusions()
+
+
+@dataclass(frozen=True, kw_only=True)
 class Claim:
     """Records that a running process replicates a VM to a receiver."""
 
@@ -85,6 +101,7 @@ class Claim:
     """The receiver's hash: see `receiver_id`."""
     by_name: bool
     """True if the VM was named explicitly, and not only selected by `--all`."""
+    exclusions: Exclusions = _NO_EXCLUSIONS
 
 
 def receiver_id(receiver: str) -> str:
@@ -92,16 +109,19 @@ def receiver_id(receiver: str) -> str:
 
 
 @contextmanager
-def claim_vm(vm: str, receiver: str, *, by_name: bool) -> Iterator[None]:
+def claim_vm(
+    vm: str, receiver: str, *, by_name: bool, exclusions: Exclusions = _NO_EXCLUSIONS
+) -> Iterator[None]:
     """Hold a claim that other processes can see. Raises `PointsError` if the VM's name is invalid."""
     directory = _claims_dir()
     fd, temp_path = tempfile.mkstemp(dir=directory, prefix=_TEMP_PREFIX)
-    # The file gets its visible name only after it is locked.
+    # The file gets its visible name only after it is locked and complete.
     claim_path = directory / "@".join(
         [encode_vm_name(vm), receiver_id(receiver), "name" if by_name else "all", Path(temp_path).name]
     )
     try:
         fcntl.flock(fd, fcntl.LOCK_EX)
+        Path(temp_path).write_bytes(msgspec.json.encode(exclusions))
         Path(temp_path).rename(claim_path)
         yield
     finally:
@@ -117,8 +137,22 @@ def active_claims() -> list[Claim]:
         name = decode_vm_name(vm)
         if path.name.startswith(_TEMP_PREFIX) or name is None or not _is_held(path):
             continue
-        result.append(Claim(vm=name, receiver=receiver, by_name=scope == "name"))
+        with suppress(FileNotFoundError):
+            # The claims of release 3.7.0 are empty.
+            exclusions = msgspec.json.decode(path.read_bytes() or b"{}", type=Exclusions)
+            result.append(Claim(vm=name, receiver=receiver, by_name=scope == "name", exclusions=exclusions))
     return result
+
+
+def with_claimed_exclusions(
+    own: Exclusions, claims: Iterable[Claim], *, vm: str, receiver: str
+) -> Exclusions:
+    """Add what the processes that replicate the VM to this receiver exclude, so no other sync sends it."""
+    claimed = [each.exclusions for each in claims if (each.vm, each.receiver) == (vm, receiver_id(receiver))]
+    return Exclusions(
+        disks=own.disks + tuple(disk for each in claimed for disk in each.disks),
+        tpm=own.tpm or any(each.tpm for each in claimed),
+    )
 
 
 def _is_held(path: Path) -> bool:
