@@ -15,7 +15,7 @@ from charts_py.contract.accessors import mapping, mappings, string_set, text, va
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.contract.version_order import is_older
+from charts_py.contract.version_order import is_older, version_numbers
 from charts_py.resources.mesh import client_identity
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.entry_points import added_ranges, covers_every_address
@@ -81,10 +81,11 @@ def _sign_on_risks(old: Any, new: Any, manifest: Manifest | None) -> Iterator[Ri
         return
 
     version = text(manifest, "metadata", "labels", labels.VERSION)
-    if text(new, "proxy") != proxy and is_older(version, _REFUSES_UNLISTED_PROXIES_SINCE):
+    may_lend_role = not version_numbers(version) or is_older(version, _REFUSES_UNLISTED_PROXIES_SINCE)
+    if text(new, "proxy") != proxy and may_lend_role:
         yield _turned_off(
-            f"api.signOn no longer applies to the token {proxy}, so an API of version {version} can give "
-            "every user of the proxy that token's role",
+            f"api.signOn no longer applies to the token {proxy}, so an API before version "
+            f"{_REFUSES_UNLISTED_PROXIES_SINCE} can give every user of the proxy that token's role",
             f"keep api.signOn, or revoke the token {proxy} first",
         )
 
