@@ -52,7 +52,8 @@ def test_scale_down_to_desired_voters_retires_the_other_members(lab):
     for ordinal in (1, 2):
         status = lab.wait(ordinal, lambda status: status.get("phase") == "retired")
         assert "raise the number" in status["waiting_for"][0]
-    assert lab.run("snapshot", "--agent", lab.agent_url(1)).returncode == 0
+    snapshot = lab.run("snapshot", "--agent", lab.agent_url(1))
+    assert (snapshot.returncode, "is retired and cannot take a snapshot" in snapshot.stderr) == (4, True)
 
 
 def health(lab, ordinal):
