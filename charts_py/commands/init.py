@@ -221,7 +221,8 @@ def _hint(path: Path, files: dict[str, str]) -> str:
     """Return what to do about an existing file that lacks something, or an empty string."""
     if path.name not in (".gitignore", ".gitattributes", ".prettierignore", REQUIREMENTS):
         return ""
-    existing = path.read_text("utf-8", errors="replace").splitlines()
+    # Git skips a byte-order mark in these files, but does not read UTF-16.
+    existing = path.read_text("utf-8-sig", errors="replace").splitlines()
     required = [line for line in files[path.name].splitlines() if not line.startswith("#")]
     missing = [line for line in required if line not in existing]
     return f"; add these lines to it: {', '.join(missing)}" if missing else ""

@@ -65,7 +65,7 @@ def test_suggested_git_init_creates_the_branch_that_argocd_tracks(repository):
 
 def test_init_keeps_and_reports_existing_files(repository):
     (repository.root / "README.md").write_text("ours\n")
-    (repository.root / ".gitignore").write_text("/.venv/\n")
+    (repository.root / ".gitignore").write_text("/.venv/\n", encoding="utf-8-sig")
     (repository.root / "requirements.txt").write_text("flask\n")
     (repository.root / "fleet").mkdir()
     (repository.root / "fleet/production.yaml").write_text("environment: production\n")
