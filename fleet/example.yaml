@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../schemas/fleet.schema.json
 # A minimal fleet: one region on a local development cluster, with no optional add-ons.
 environment: example
-version: 3.7.0
+version: 4.0.0
 images:
   registry: ghcr.io/novacron
 

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../schemas/fleet.schema.json
 # Three regions with most optional features enabled. docs/reference/fleet-file.md describes every key.
 environment: production
-version: 3.7.0
+version: 4.0.0
 images:
   registry: ghcr.io/novacron
 

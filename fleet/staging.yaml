@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../schemas/fleet.schema.json
 environment: staging
-version: 3.7.0
+version: 4.0.0
 images:
   registry: ghcr.io/novacron
 

@@ -1,6 +1,6 @@
 # Builds, tests, scans, signs and publishes a release's images, then opens a pull request to deploy them.
 # It also builds the wheels and the documentation site, and keeps them as artifacts of the run.
-# Pushing a tag such as v3.7.0 starts this workflow.
+# Pushing a tag such as v4.0.0 starts this workflow.
 name: release
 on:
   push:

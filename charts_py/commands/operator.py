@@ -110,5 +110,5 @@ def _parse_registry(text: str) -> str:
 
 def _parse_version(text: str) -> str:
     if not matches(SEMVER, text):
-        raise argparse.ArgumentTypeError(f"{text!r} is not a valid version; expected a version such as 3.7.0")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a valid version; expected a version such as 4.0.0")
     return text

@@ -48,7 +48,7 @@ from charts_py.review.fleet.overrides.rejected_images import UNCHECKED, Rejected
 from charts_py.synth.streams import print_diagnostic, print_output
 
 HELP = "set the version and image digests in the fleet files, or promote them from another environment"
-EXAMPLE = f"novacron release 3.7.0 --environment staging --digest api=sha256:{'5e' * 32}"
+EXAMPLE = f"novacron release 4.0.0 --environment staging --digest api=sha256:{'5e' * 32}"
 
 _DIGEST_FORM: Final = "IMAGE=sha256:DIGITS"
 
@@ -80,7 +80,7 @@ class _Plan:
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "version", nargs="?", metavar="VERSION", help="version to deploy, such as 3.7.0; optional with --from"
+        "version", nargs="?", metavar="VERSION", help="version to deploy, such as 4.0.0; optional with --from"
     )
     parser.add_argument(
         "--from",
@@ -395,14 +395,14 @@ def _check_combination(arguments: argparse.Namespace) -> None:
     if arguments.pin and (arguments.source or sets_release):
         raise UserError("--pin changes no version; pass it without VERSION, --from, --digest and --registry")
     if arguments.version is None and arguments.source is None and not arguments.pin:
-        raise UserError("no version given; pass VERSION, such as 3.7.0, or --from ENVIRONMENT")
+        raise UserError("no version given; pass VERSION, such as 4.0.0, or --from ENVIRONMENT")
 
 
 def _parse_digests(arguments: argparse.Namespace) -> dict[str, str]:
     """Return the values of --digest by image, and validate the other values that need no fleet file."""
     version, registry = arguments.version, arguments.registry
     if version is not None and not matches(SEMVER, version):
-        raise UserError(f"{version} is not a valid version; expected three numbers, such as 3.7.0")
+        raise UserError(f"{version} is not a valid version; expected three numbers, such as 4.0.0")
     if registry is not None and not matches(IMAGE_REGISTRY, registry):
         raise UserError(
             f"--registry {registry} is not a valid registry; expected HOST[:PORT][/PATH] in lowercase"

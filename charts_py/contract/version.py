@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from typing import Final
 
-VERSION: Final = "3.7.0"
+VERSION: Final = "4.0.0"
 """The version of both wheels, the tag of the container images, and `version` in a new fleet file."""
 
 COMMIT_FILE: Final = "charts_py/contract/commit.txt"

@@ -231,7 +231,7 @@ _PATTERN_DESCRIPTIONS: Final[dict[str, str]] = {
     patterns.REGION_NAME: "at most 31 lower-case letters, digits and hyphens, as in us-east-1",
     patterns.LABEL_VALUE: "a label value: at most 63 letters, digits, `-`, `_` and `.`, as in platform",
     patterns.QUANTITY: "a Kubernetes quantity, as in 500m or 2 for CPU, 512Mi or 32Gi for memory or storage",
-    patterns.SEMVER: "a semantic version, as in 3.7.0",
+    patterns.SEMVER: "a semantic version, as in 4.0.0",
     patterns.KUBERNETES: f"a Kubernetes minor version, {KUBERNETES_VERSIONS[0]} or later",
     patterns.IMAGE: "a container image with a tag, as in registry.example.com/postgresql:18.6",
     patterns.IMAGE_TAG: "an image tag: at most 128 letters, digits, `_`, `.` and `-`, as in 3.7.1",

@@ -18,7 +18,7 @@ class PlatformChart(cdk8s.Chart):
 
     def __init__(self, scope: constructs.Construct, id: str) -> None:
         super().__init__(scope, id)
-        region = Region(environment="lab", name="lab-1", cluster="lab-1", version="3.7.0")
+        region = Region(environment="lab", name="lab-1", cluster="lab-1", version="4.0.0")
         api = Api(self, "api", region=region)
         dashboard = cdk8s.ApiObject(
             self,

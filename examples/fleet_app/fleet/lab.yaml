@@ -1,5 +1,5 @@
 environment: lab
-version: 3.7.0
+version: 4.0.0
 images:
   registry: ghcr.io/novacron
 argocd:

@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: novacron
     app.kubernetes.io/managed-by: novacron-generator
-    app.kubernetes.io/version: 3.7.0
+    app.kubernetes.io/version: 4.0.0
   annotations:
     argocd.argoproj.io/sync-wave: "0"
 spec:
@@ -91,7 +91,7 @@ spec:
     prometheus: false
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 997d86d4cb4a32cc1806916b2f25076d
+      novacron.io/consensus-checksum: 3a18a875a28f85cba403fd298aa9ecea
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0
@@ -107,5 +107,5 @@ spec:
     dwcpBalancer: public
   region: local
   cluster: example
-  version: 3.7.0
+  version: 4.0.0
   management: GitOps

@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/component: store
     app.kubernetes.io/part-of: novacron
     app.kubernetes.io/managed-by: novacron-generator
-    app.kubernetes.io/version: 3.7.0
+    app.kubernetes.io/version: 4.0.0
   annotations:
     argocd.argoproj.io/sync-wave: "0"
 spec:
@@ -54,7 +54,7 @@ spec:
           value: 4096 65536 16777216
       containers:
       - name: dwcp-network
-        image: ghcr.io/novacron/novacron/dwcp-network:3.7.0
+        image: ghcr.io/novacron/novacron/dwcp-network:4.0.0
         imagePullPolicy: IfNotPresent
         args:
         - network

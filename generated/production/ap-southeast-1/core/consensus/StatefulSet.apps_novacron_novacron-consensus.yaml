@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/component: consensus
     app.kubernetes.io/part-of: novacron
     app.kubernetes.io/managed-by: novacron-generator
-    app.kubernetes.io/version: 3.7.0
+    app.kubernetes.io/version: 4.0.0
   annotations:
     argocd.argoproj.io/sync-wave: "0"
 spec:
@@ -85,7 +85,7 @@ spec:
             app: novacron-consensus
       containers:
       - name: consensus
-        image: ghcr.io/novacron/novacron/consensus:3.7.0
+        image: ghcr.io/novacron/novacron/consensus:4.0.0
         imagePullPolicy: IfNotPresent
         args:
         - consensus

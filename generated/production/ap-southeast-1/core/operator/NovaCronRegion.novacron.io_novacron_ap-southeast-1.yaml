@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: novacron
     app.kubernetes.io/managed-by: novacron-generator
-    app.kubernetes.io/version: 3.7.0
+    app.kubernetes.io/version: 4.0.0
   annotations:
     argocd.argoproj.io/sync-wave: "0"
 spec:
@@ -110,7 +110,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 2ca718038ab17c179ff9b9f4ccc8b058
+      novacron.io/consensus-checksum: 365dd675040b59959168bf7ec8a5caa9
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0
@@ -147,5 +147,5 @@ spec:
       limits: {}
   region: ap-southeast-1
   cluster: production
-  version: 3.7.0
+  version: 4.0.0
   management: GitOps

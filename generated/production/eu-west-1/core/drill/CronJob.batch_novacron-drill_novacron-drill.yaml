@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/component: drill
     app.kubernetes.io/part-of: novacron
     app.kubernetes.io/managed-by: novacron-generator
-    app.kubernetes.io/version: 3.7.0
+    app.kubernetes.io/version: 4.0.0
   annotations:
     argocd.argoproj.io/sync-wave: "0"
 spec:
@@ -49,7 +49,7 @@ spec:
               type: RuntimeDefault
           containers:
           - name: drill
-            image: ghcr.io/novacron/novacron/operator:3.7.0
+            image: ghcr.io/novacron/novacron/operator:4.0.0
             imagePullPolicy: IfNotPresent
             args:
             - operator

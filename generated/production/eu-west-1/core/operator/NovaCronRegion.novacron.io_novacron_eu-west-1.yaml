@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: novacron
     app.kubernetes.io/managed-by: novacron-generator
-    app.kubernetes.io/version: 3.7.0
+    app.kubernetes.io/version: 4.0.0
   annotations:
     argocd.argoproj.io/sync-wave: "0"
 spec:
@@ -111,7 +111,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 44f15b30086c55cc07db5a66bab783c8
+      novacron.io/consensus-checksum: 3209d0d78f7604caf9747b6540065172
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0
@@ -149,5 +149,5 @@ spec:
       limits: {}
   region: eu-west-1
   cluster: production
-  version: 3.7.0
+  version: 4.0.0
   management: GitOps

@@ -35,7 +35,7 @@ spec:
           app.kubernetes.io/component: api
           app.kubernetes.io/part-of: novacron
           app.kubernetes.io/managed-by: novacron-generator
-          app.kubernetes.io/version: 3.7.0
+          app.kubernetes.io/version: 4.0.0
       plaintext:
       - path: /spec/revisionHistoryLimit
         operator: add
@@ -140,7 +140,7 @@ spec:
               - rollouts-pod-template-hash
             containers:
             - name: api
-              image: ghcr.io/novacron/novacron/api:3.7.0
+              image: ghcr.io/novacron/novacron/api:4.0.0
               imagePullPolicy: IfNotPresent
               args:
               - api

@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/component: api
     app.kubernetes.io/part-of: novacron
     app.kubernetes.io/managed-by: novacron-generator
-    app.kubernetes.io/version: 3.7.0
+    app.kubernetes.io/version: 4.0.0
   annotations:
     argocd.argoproj.io/sync-wave: "0"
 spec:
@@ -110,7 +110,7 @@ spec:
         - rollouts-pod-template-hash
       containers:
       - name: api
-        image: ghcr.io/novacron/novacron/api:3.7.0
+        image: ghcr.io/novacron/novacron/api:4.0.0
         imagePullPolicy: IfNotPresent
         args:
         - api

@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: novacron
     app.kubernetes.io/managed-by: novacron-generator
-    app.kubernetes.io/version: 3.7.0
+    app.kubernetes.io/version: 4.0.0
   annotations:
     argocd.argoproj.io/sync-wave: "0"
 spec:
@@ -71,7 +71,7 @@ spec:
             app: novacron-operator
       containers:
       - name: operator
-        image: ghcr.io/novacron/novacron/operator:3.7.0
+        image: ghcr.io/novacron/novacron/operator:4.0.0
         imagePullPolicy: IfNotPresent
         args:
         - operator

@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: novacron
     app.kubernetes.io/managed-by: novacron-generator
-    app.kubernetes.io/version: 3.7.0
+    app.kubernetes.io/version: 4.0.0
   annotations:
     argocd.argoproj.io/sync-wave: "0"
 spec:
@@ -111,7 +111,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 3550c45c14b8a1d204f0a620dca4d7ec
+      novacron.io/consensus-checksum: dc4e5b4efd41ca9b9c14c82ef75c07a2
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0
@@ -155,5 +155,5 @@ spec:
     every: 15m
   region: us-east-1
   cluster: production
-  version: 3.7.0
+  version: 4.0.0
   management: GitOps

@@ -36,7 +36,7 @@ template:
         type: RuntimeDefault
     containers:
     - name: copy
-      image: ghcr.io/novacron/novacron/operator:3.7.0
+      image: ghcr.io/novacron/novacron/operator:4.0.0
       imagePullPolicy: IfNotPresent
       args:
       - operator

@@ -10,11 +10,11 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: novacron
     app.kubernetes.io/managed-by: novacron-generator
-    app.kubernetes.io/version: 3.7.0
+    app.kubernetes.io/version: 4.0.0
   annotations:
     argocd.argoproj.io/sync-wave: "0"
 spec:
-  version: 3.7.0
+  version: 4.0.0
   management: GitOps
   regions:
   - name: us-east-1

@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: novacron
     app.kubernetes.io/managed-by: novacron-generator
-    app.kubernetes.io/version: 3.7.0
+    app.kubernetes.io/version: 4.0.0
   annotations:
     argocd.argoproj.io/sync-wave: "0"
 spec:
@@ -101,7 +101,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: a2da01eb040d485110015772002447ee
+      novacron.io/consensus-checksum: ae7d439875fd1a82ce7b443161ec37d8
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0
@@ -117,5 +117,5 @@ spec:
     dwcpBalancer: public
   region: us-east-1
   cluster: staging
-  version: 3.7.0
+  version: 4.0.0
   management: GitOps
