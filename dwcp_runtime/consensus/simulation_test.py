@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+from math import inf
 from random import Random
 
 import pytest
 
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
 from dwcp_runtime.consensus.decisions.timing import DEFAULT_TIMINGS
+from dwcp_runtime.consensus.observe import PEER_POLL_INTERVAL_SECONDS
 from tests.fakes.simulated_cluster import QUOTA, InvariantError, Pod, SimulatedCluster, wipe_disk
 
 SCHEDULES = int(os.environ.get("ACP_SCHEDULES", "300"))
@@ -241,3 +243,33 @@ def run(seed: int) -> None:
 def test_agents_never_cause_quorum_loss_and_every_random_schedule_converges(shard):
     for seed in range(shard, SCHEDULES, SHARDS):
         run(seed)
+
+
+@pytest.mark.parametrize("size", [3, 5, 7])
+@pytest.mark.parametrize("spread_seconds", [0, 4, 120])
+def test_restart_of_all_members_moves_the_leadership_at_most_twice_despite_stale_reports(
+    size, spread_seconds
+):
+    for seed in range(size):
+        random = Random(seed)
+        cluster = SimulatedCluster(
+            random=random,
+            pods=[Pod(ordinal=o) for o in range(size)],
+            desired_voters=size,
+            report_interval=PEER_POLL_INTERVAL_SECONDS,
+        )
+        settle(cluster)
+        cluster.leader = cluster.voters()[seed].id
+        # The second round starts with what the leader remembers of the first.
+        for _ in range(2):
+            term, deadline = cluster.term, cluster.now + 600
+            # In the worst case, each successor becomes due next.
+            for pod in cluster.pods:
+                position = 0 if pod is cluster.current_leader().pod else pod.ordinal + 1
+                pod.restart_due_at = cluster.now + 1 + spread_seconds * position / size
+            while cluster.restarting or any(pod.restart_due_at < inf for pod in cluster.pods):
+                assert cluster.now < deadline, cluster.reasons
+                cluster.now += 0.5
+                cluster.reconcile()
+
+            assert cluster.term - term <= 2, "\n".join(cluster.history[-30:])

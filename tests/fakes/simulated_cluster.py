@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
+from math import inf
 from random import Random
 
 from dwcp_runtime.consensus.decisions import bootstrap, cluster_identity
@@ -63,6 +64,8 @@ class Pod:
     etcd_up: bool = False
     timings: Timings = DEFAULT_TIMINGS
     ca: int = 0
+    restart_due_at: float = inf
+    """When the member starts to need a restart for a reason that only its own agent knows."""
     position: float = 0.0
     """The round-trip time between two pods is the difference of their positions, in seconds."""
     db_size: int = 0
@@ -133,6 +136,8 @@ class SimulatedCluster:
     """Members with a NOSPACE alarm. While there are any, etcd refuses all writes except deletions."""
     memory: Memory = field(default_factory=Memory)
     unreachable_since: dict[int, float] = field(default_factory=dict)
+    report_interval: float = 0.0
+    """The seconds between two polls in which an agent learns whether its peers need a restart."""
     decider: int | None = None
     failures: int = 0
     reasons: tuple[str, ...] = ()
@@ -259,10 +264,17 @@ class SimulatedCluster:
             timings=pod.timings if reachable else None,
             ca_digest=str(pod.ca) if reachable else None,
             ca_file_digest=str(self.ca) if reachable else None,
+            restart_due=reachable and pod.restart_due_at <= self.reported_at(pod, leader.pod),
             db_size=pod.db_size if reachable else None,
             db_in_use=1 << 20 if reachable else None,
             alarms=frozenset({"NOSPACE"}) if entry.id in self.no_space else frozenset(),
         )
+
+    def reported_at(self, pod: Pod, observer: Pod) -> float:
+        """Return the time of the observer's latest report of a pod. Each agent polls at its own times."""
+        if pod is observer or not self.report_interval:
+            return self.now
+        return self.now - (self.now + observer.ordinal) % self.report_interval
 
     def reconcile(self, between: Callable[[], None] = lambda: None) -> None:
         """Let each agent reconcile once. `between` runs after the leader has decided and before it acts."""
@@ -375,10 +387,10 @@ class SimulatedCluster:
             desired=self.desired_timings,
             view=view,
             running=pod.timings,
-            trust_current=pod.ca == self.ca,
+            trust_current=pod.ca == self.ca and self.now < pod.restart_due_at,
         )
         if timings is not None:
-            pod.timings, pod.ca = timings, self.ca
+            pod.timings, pod.ca, pod.restart_due_at = timings, self.ca, inf
             pod.etcd_up = False
             pod.down_until = self.now + self.random.choice((0.5, 3.0))
 

@@ -49,8 +49,8 @@ def _leader_decisions(view: View, memory: Memory) -> Iterator[Decision]:
     yield (compaction := maintenance.compact_history(view, memory))
     yield maintenance.resolve_no_space(view, compaction.memory)
     yield (step := membership.next_step(view, compaction.memory))
-    yield timing.next_restart(view, step.memory, in_progress=step.in_progress)
-    yield (last := timing.next_timings(view, step.memory))
+    yield (last := timing.next_restart(view, step.memory, in_progress=step.in_progress))
+    yield (last := timing.next_timings(view, last.memory))
     if not step.in_progress and view.restarting is None:
         yield (last := leader_placement.place_leader(view, last.memory))
     yield maintenance.snapshot(view, last.memory)

@@ -103,9 +103,14 @@ def unhealthy_members(view: View) -> tuple[str, ...]:
     return tuple(m.label for m in (*view.voters, *view.learners) if not caught_up(view, m))
 
 
-def next_leader(view: View, outgoing: Member) -> Member | None:
-    """Choose the successor of `outgoing`: the lowest-ordinal voter that has caught up and stays available."""
+def next_leader(view: View, outgoing: Member, preferred: int | None = None) -> Member | None:
+    """Choose the successor of `outgoing` among the voters that have caught up and stay available.
+
+    That is the voter with the ID `preferred`, or else the one with the lowest ordinal.
+    """
     eligible = [
         m for m in view.voters if m.id != outgoing.id and caught_up(view, m) and stays_available(view, m)
     ]
-    return min(eligible, key=lambda m: (not is_desired(view, m), m.rank, m.id), default=None)
+    return min(
+        eligible, key=lambda m: (not is_desired(view, m), m.id != preferred, m.rank, m.id), default=None
+    )

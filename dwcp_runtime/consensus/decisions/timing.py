@@ -57,6 +57,13 @@ CHANGE_DELAY_SECONDS: Final = 60.0
 rerouted link but not for a burst of traffic.
 """
 
+HANDOVER_DELAY_SECONDS: Final = 15.0
+"""How long a leader that has restarted no other voter waits before it hands over for its own restart.
+
+Its peers' reports can be one poll old, and a poll can fail. Without the wait, each new leader could believe
+that it is the last member to restart, and pass the leadership on.
+"""
+
 
 def for_round_trip(seconds: float) -> Timings:
     """Return the timings for members with a round-trip time of `seconds`."""
@@ -112,7 +119,11 @@ def next_restart(view: View, memory: Memory, *, in_progress: bool) -> Decision:
 
     Members restart one at a time, starting with learners and high ordinals. The leader goes last, after
     transferring leadership. No member restarts while another is unhealthy or the membership is changing.
+
+    The leadership moves at most twice, even if the members become due one after another. The second leader
+    restarts the first one, and so has a successor that needs no restart.
     """
+    alone_since, memory = memory.only_restart_since, replace(memory, only_restart_since=None)
     others_unhealthy = tuple(label for label in unhealthy_members(view) if label != view.restarting)
     blocker = "a membership change is in progress" if in_progress else ", ".join(others_unhealthy)
     if view.restarting is not None:
@@ -131,9 +142,13 @@ def next_restart(view: View, memory: Memory, *, in_progress: bool) -> Decision:
             ),
         )
     chosen = next((m for m in waiting if m.id != view.leader), waiting[0])
-    successor = next_leader(view, chosen) if chosen.id == view.leader else None
+    successor = next_leader(view, chosen, memory.last_restarted) if chosen.id == view.leader else None
     if successor is None:
         return Decision(memory=memory, action=AllowRestart(name=chosen.name))
+    alone_since = view.now if alone_since is None else alone_since
+    if successor.id != memory.last_restarted and view.now - alone_since < HANDOVER_DELAY_SECONDS:
+        reason = f"the leader {chosen.label} must restart, and waits for current reports from the others"
+        return Decision(memory=replace(memory, only_restart_since=alone_since), reasons=(reason,))
     reason = f"the leader {chosen.label} is the last member to restart"
     return Decision(memory=memory, action=MoveLeader(to=successor.id, why=reason))
 
@@ -141,6 +156,8 @@ def next_restart(view: View, memory: Memory, *, in_progress: bool) -> Decision:
 def _continue_restart(view: View, memory: Memory, name: str, blocker: str) -> Decision:
     member = next((m for m in view.members if m.name == name), None)
     if member is None or (caught_up(view, member) and not needs_restart(view, member)):
+        if member is not None and not member.learner:
+            memory = replace(memory, last_restarted=member.id)
         return Decision(memory=memory, action=ClearRestart(name=name))
     if member.reachable and needs_restart(view, member):
         if blocker:

@@ -5,6 +5,7 @@ import pytest
 from dwcp_runtime.consensus.decisions.timing import (
     CHANGE_DELAY_SECONDS,
     DEFAULT_TIMINGS,
+    HANDOVER_DELAY_SECONDS,
     MAX_ELECTION_MS,
     for_round_trip,
     next_restart,
@@ -102,10 +103,18 @@ def test_followers_restart_first_in_descending_ordinal_order():
 
 
 def test_leader_restarts_last_after_transferring_leadership():
-    action = next_restart_of(cluster_view(1, 2)).action
+    waiting = next_restart_of(cluster_view(1, 2))
+    assert waiting.action is None
+    later = replace(cluster_view(1, 2), now=NOW + HANDOVER_DELAY_SECONDS)
+    action = next_restart(later, waiting.memory, in_progress=False).action
     assert isinstance(action, MoveLeader)
     assert action.to == 101
     assert next_restart_of(cluster_view(1, 2, leader=1)).action == AllowRestart(name="c-0")
+
+
+def test_leader_hands_over_at_once_to_the_voter_that_it_restarted_last():
+    memory = next_restart_of(cluster_view(1, 2, restarting="c-2")).memory
+    assert next_restart(cluster_view(1, 2), memory, in_progress=False).action.to == 102
 
 
 def test_single_member_cluster_restarts_its_leader():

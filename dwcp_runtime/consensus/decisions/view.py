@@ -179,6 +179,10 @@ class Memory:
     """Since when the number of voters has been even with no other member joining."""
     timings_since: float | None = None
     """Since when the measurements have called for timings other than `View.desired_timings`."""
+    last_restarted: int | None = None
+    """The voter that most recently completed a restart under this leader."""
+    only_restart_since: float | None = None
+    """Since when the leader has been the only member that is known to need a restart."""
     placement_candidate: int | None = None
     """The member that would give a lower commit latency than the current leader."""
     placement_since: float | None = None
