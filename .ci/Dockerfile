@@ -12,7 +12,7 @@ RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-
     guestfish libguestfs-xfs linux-image-amd64 \
     libvirt-clients libvirt-daemon-system qemu-block-extra qemu-system-x86 qemu-utils \
     bindfs exfat-fuse exfatprogs fuse3 python3-fusepy \
-    chromium openssh-client openssh-server postgresql redis-server rsync systemd
+    chromium openssh-client openssh-server postgresql rclone redis-server rsync systemd
 
 COPY --from=mambaorg/micromamba:2.9.0 /bin/micromamba /usr/local/bin/micromamba
 RUN micromamba create --yes --override-channels -c conda-forge -p /opt/programs nodejs=24 oauth2-proxy python=3.11 \

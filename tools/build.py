@@ -164,6 +164,7 @@ TOOLS_BY_NAME = {
         _tool("velero-plugin-for-aws", "velero", f"{_VELERO}-plugin-for-aws", main="/velero-plugin-for-aws"),
         _tool("velero-restore-helper", "velero", _VELERO),
         _tool("velero-uploader", "velero", _VELERO, main="."),
+        _tool("kopia", "velero", "github.com/kopia/kopia", main=""),
         _tool("versitygw", "versitygw", "github.com/versity/versitygw"),
         _tool("cert-manager", "cert-manager", "github.com/cert-manager/cert-manager", main="."),
         _tool("cloudnative-pg", "cloudnative-pg", f"{_CLOUDNATIVE_PG}/cloudnative-pg", main="/cmd/manager"),
@@ -218,7 +219,7 @@ GROUPS = {
     ),
     "recovery": (
         *(*_CONTROL_PLANE, "etcd", "etcdutl", "kwok"),
-        *("versitygw", "velero", "velero-plugin-for-aws", "argocd", "redis-server"),
+        *("versitygw", "velero", "velero-plugin-for-aws", "kopia", "argocd", "redis-server"),
     ),
     "platform": (
         *("kube-router", "helm", "versitygw", "cloudnative-pg", "cert-manager", "barman-cloud"),
