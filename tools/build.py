@@ -164,7 +164,8 @@ TOOLS_BY_NAME = {
         _tool("velero-plugin-for-aws", "velero", f"{_VELERO}-plugin-for-aws", main="/velero-plugin-for-aws"),
         _tool("velero-restore-helper", "velero", _VELERO),
         _tool("velero-uploader", "velero", _VELERO, main="."),
-        _tool("kopia", "velero", "github.com/kopia/kopia", main=""),
+        # Velero replaces this module with its own fork, so Velero's version identifies the program.
+        Tool(name="kopia", module="velero", package="github.com/kopia/kopia", pinned=_VELERO),
         _tool("versitygw", "versitygw", "github.com/versity/versitygw"),
         _tool("cert-manager", "cert-manager", "github.com/cert-manager/cert-manager", main="."),
         _tool("cloudnative-pg", "cloudnative-pg", f"{_CLOUDNATIVE_PG}/cloudnative-pg", main="/cmd/manager"),
