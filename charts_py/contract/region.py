@@ -230,11 +230,7 @@ class FleetSettings(Additions, RegionSettings):
         "cannot change them in an existing StorageClass or volume.",
         "the provider's SSDs",
     )
-    nodes: Nodes | None = optional(
-        "Node autoscaling and spare capacity. Any value, even `{}`, keeps etcd off spot nodes.",
-        "none",
-        only_if=(conditions.CLOUD_OR_SPARE_PODS,),
-    )
+    nodes: Nodes | None = optional("Node autoscaling and spare capacity.", "none")
     dashboards: Dashboards | None = optional(
         "Grafana dashboards. `{}` enables them. Requires `monitoring.prometheus`.", "disabled"
     )

@@ -1,24 +1,10 @@
-from dataclasses import replace
-
 import pytest
-import yaml
 
 from charts_py.contract.clouds import CLOUDS
-from charts_py.contract.settings.workloads import Store
 from charts_py.fleet.read import read_regions
 from charts_py.resources import region_layers
 from charts_py.starter.files import starter_files
 from charts_py.starter.target import Target
-
-
-def test_new_repository_uses_xfs_while_existing_fleet_files_keep_ext4():
-    files = starter_files(environment="lab", region="lab-1", version="3.7.0", requirement="x")
-    assert yaml.safe_load(files["fleet/lab.yaml"])["defaults"]["store"] == {
-        "resources": {"requests": {"cpu": "50m", "memory": "512Mi"}, "limits": {"memory": "2304Mi"}},
-        "fileSystem": "xfs",
-        "history": {"minAgeHours": 24},
-    }
-    assert Store().file_system == "ext4"
 
 
 def starter_region(directory, provider):
@@ -35,14 +21,26 @@ def objects(region):
 
 
 @pytest.mark.parametrize("provider", CLOUDS)
-def test_starter_keeps_etcd_on_the_nodes_that_the_replica_store_needs_and_adds_no_object(tmp_path, provider):
+def test_etcd_and_the_replica_store_avoid_spot_nodes_without_any_node_setting(tmp_path, provider):
     region = starter_region(tmp_path, provider)
-    new, without_nodes = objects(region), objects(replace(region, nodes=None))
+    generated = objects(region)
     etcd, store = (
-        new["StatefulSet", name]["spec"]["template"]["spec"].get("affinity", {}).get("nodeAffinity")
+        generated["StatefulSet", name]["spec"]["template"]["spec"].get("affinity", {}).get("nodeAffinity")
         for name in ("novacron-consensus", "novacron-dwcp-store")
     )
 
+    assert region.nodes is None
     assert etcd == store
     assert (etcd is not None) == CLOUDS[provider].is_cloud
-    assert new.keys() == without_nodes.keys()
+
+
+@pytest.mark.parametrize("provider", CLOUDS)
+def test_starter_retains_a_day_of_recovery_points_only_on_a_volume_with_xfs(tmp_path, provider):
+    region = starter_region(tmp_path, provider)
+    generated = objects(region)
+    (claim,) = generated["StatefulSet", "novacron-dwcp-store"]["spec"]["volumeClaimTemplates"]
+    storage_class = generated.get(("StorageClass", claim["spec"].get("storageClassName")), {})
+    has_xfs = storage_class.get("parameters", {}).get("csi.storage.k8s.io/fstype") == "xfs"
+
+    assert has_xfs == CLOUDS[provider].is_cloud
+    assert region.store.history.min_age_hours == (24 if has_xfs else None)

@@ -18,8 +18,6 @@ defaults:
   # The provider determines the StorageClasses, which you cannot change later.
   provider: $provider
   kubernetes: "$kubernetes"
-  # On a cloud provider, this section keeps etcd off spot nodes.
-  $nodes
   api:
     minReplicas: 1
     maxReplicas: 3
@@ -44,10 +42,11 @@ defaults:
     resources:
       requests: {cpu: 50m, memory: 512Mi}
       limits: {memory: 2304Mi}
-    # With XFS, recovery points share unchanged blocks. You cannot change this after the volume is created.
+    # With a cloud provider, the volume gets XFS, on which recovery points share unchanged blocks.
+    # You cannot change this after the volume is created.
     fileSystem: xfs
-    # No host can delete a recovery point for 24 hours. Without XFS or Btrfs, each one is a full copy.
-    history: {minAgeHours: 24}
+    # Keeps every recovery point for 24 hours. Without XFS or Btrfs, each one is a full copy.
+    $history
   dwcp:
     # The number of etcd members per region. Use 3 to survive the loss of one member.
     acp: {nodes: 1}

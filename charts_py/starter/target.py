@@ -19,6 +19,7 @@ from charts_py.starter.cluster_defaults import cluster_settings, image_architect
 
 SOAK: Final = "10m"
 
+_MIN_AGE: Final = "history: {minAgeHours: 24}"
 _SELECTOR_COMMENT: Final = "NovaCron's images run only on Linux nodes that match images.architecture."
 _EXAMPLE_REGISTRY: Final = "registry.example.com/team"
 _EXAMPLE_URL: Final = "https://git.example.com/platform/fleet.git"
@@ -46,7 +47,9 @@ def template_values(target: Target, *, runtime: bool) -> dict[str, str]:
     return {
         "provider": target.provider,
         "kubernetes": target.kubernetes,
-        "nodes": "nodes: {}" if clouds.CLOUDS[target.provider].spot_labels else "# nodes: {}",
+        # Only NovaCron's own StorageClass is known to have XFS. Elsewhere, a day of full copies would fill
+        # the volume, and replication would stop.
+        "history": _MIN_AGE if clouds.CLOUDS[target.provider].csi_driver else f"# {_MIN_AGE}",
         "images": _images_lines(target),
         "argocd": _argocd_line(target),
         "region_settings": f"\n{lines}" if settings else "",

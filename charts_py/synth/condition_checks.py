@@ -102,9 +102,6 @@ CHECKS: Final[Mapping[Condition, Callable[[Use], object]]] = {
     ),
     conditions.CLOUD: lambda use: use.region.cloud.is_cloud,
     conditions.AZURE: lambda use: use.region.provider == "azure",
-    conditions.CLOUD_OR_SPARE_PODS: lambda use: (
-        use.region.cloud.is_cloud or (use.region.nodes and use.region.nodes.spare_pods)
-    ),
     conditions.BACKUPS: lambda use: use.region.backup.enabled,
     conditions.BACKUPS_MESH_OR_DNS: lambda use: (
         is_met(conditions.BACKUPS, use) or is_met(conditions.MESH, use) or use.region.dns or not use.value

@@ -61,6 +61,7 @@ EXCEPTIONS = {
     "images.dwcpNetwork.*": "`novacron release` pins all images, also for a region without DWCP.",
     "backup.crossRegion.region": "The key is required, although only S3 needs it to reach a bucket.",
     "disks": "The empty object means the same as omitting it.",
+    "nodes": "The empty object means the same as omitting it.",
 }
 """The settings that may change neither a manifest nor the messages, with the reason."""
 

@@ -40,9 +40,6 @@ SOAKED_BY_HUB: Final = Condition(
 
 CLOUD: Final = Condition(text="`provider` is a cloud provider", fix="Set provider")
 AZURE: Final = _equals("provider", "azure")
-CLOUD_OR_SPARE_PODS: Final = Condition(
-    text="`provider` is a cloud provider or `nodes.sparePods` is set", fix="Set one of them"
-)
 
 
 def autoscaler(name: str) -> Condition:

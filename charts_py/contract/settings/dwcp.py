@@ -263,7 +263,7 @@ class History:
     min_age_hours: int | None = optional(
         "Hours for which every recovery point is retained, whatever its host requests. Without reflinks "
         "(XFS, Btrfs), each of these recovery points is a full copy of the disks that changed.",
-        "0. `novacron init` sets 24",
+        "0. `novacron init` sets 24 on a cloud",
         minimum=0,
         maximum=MAX_MIN_AGE_HOURS,
     )

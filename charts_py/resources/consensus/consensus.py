@@ -114,7 +114,7 @@ def _pod(region: Region) -> dict[str, Any]:
             # Set this for a single member too. Otherwise it would restart when others join, and writes would
             # fail during the restart.
             "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [other_members]},
-            **(spot.excluding_affinity(region.cloud) if region.nodes is not None else {}),
+            **spot.excluding_affinity(region.cloud),
         },
         topologySpreadConstraints=[pods.spread_over_zones(region, names.CONSENSUS)],
         volumes=[

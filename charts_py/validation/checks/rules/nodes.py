@@ -73,7 +73,7 @@ def consensus_on_spot_nodes(view: ClusterView) -> Iterator[Problem]:
             if may_be_spot and not untolerated_taint(pod.spec, mappings(node, "taints")):
                 message = (
                     "the pool can provision spot nodes, which can be reclaimed with two minutes' notice, "
-                    f"and {pod.owner} can be scheduled on them. Add `nodes` to the region's settings, or "
+                    f"and {pod.owner} can be scheduled on them. Set provider for the region, or "
                     "taint these nodes."
                 )
                 yield identity, "spec.template.spec.taints", message

@@ -63,6 +63,18 @@ spec:
               matchLabels:
                 app: novacron-consensus
             topologyKey: kubernetes.io/hostname
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+            - matchExpressions:
+              - key: eks.amazonaws.com/capacityType
+                operator: NotIn
+                values:
+                - SPOT
+              - key: karpenter.sh/capacity-type
+                operator: NotIn
+                values:
+                - spot
       topologySpreadConstraints:
       - maxSkew: 1
         topologyKey: topology.kubernetes.io/zone

@@ -101,7 +101,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: ae7d439875fd1a82ce7b443161ec37d8
+      novacron.io/consensus-checksum: 1233d3b6bc09595f5dd09c00fc544b61
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0
