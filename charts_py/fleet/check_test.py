@@ -230,7 +230,7 @@ def test_environment_name_must_match_file_name() -> None:
 
 def test_numeric_version_error_asks_for_semantic_version() -> None:
     (headline,) = headlines("environment: lab\nversion: 3.0\n" + ONE_REGION)
-    assert "a semantic version, as in 3.7.0; found the number 3.0" in headline
+    assert "a semantic version, as in 4.0.0; found the number 3.0" in headline
 
 
 def test_all_errors_in_a_file_are_reported_together() -> None:

@@ -56,7 +56,7 @@ def test_promotion_takes_what_the_regions_really_run(fleet, staging, image):
 @pytest.mark.parametrize(
     ("staging", "argv", "message"),
     [
-        (ONE, [], "pass VERSION, such as 3.7.0, or --from"),
+        (ONE, [], "pass VERSION, such as 4.0.0, or --from"),
         (ONE, ["--from", "stage"], "--from stage: unknown environment; available: production, staging"),
         (ONE, ["--from", "staging"], "images.api.digest: pins another build"),
         (PINNED + ONE, ["--from", "staging", "--environment", "staging"], "no other environment"),

@@ -72,7 +72,7 @@ CASES = {
     "more-rights": ("Role", OPERATOR, "rules/0/verbs", ["*"], []),
     "more-subjects": ("RoleBinding", OPERATOR, "subjects", [{"kind": "Group"}], []),
     "mtls-optional": ("PeerAuthentication", "novacron", "spec/mtls/mode", "PERMISSIVE", UNRELATED_CHANGE),
-    "older-version": ("Deployment", API, IMAGE, "novacron/api:2.9.0", "novacron/api:3.99.0"),
+    "older-version": ("Deployment", API, IMAGE, "novacron/api:2.9.0", "novacron/api:99.0.0"),
     "pod-as-root": ("Deployment", API, f"{CONTAINER}/securityContext/runAsUser", 0, 1000),
     "pod-nearer-to-node": ("Deployment", API, f"{POD}/hostNetwork", True, False),
     "policy-open-to-all": (
