@@ -60,9 +60,7 @@ defaults:
       requests: {cpu: "2", memory: 4Gi}
     volume:
       size: 100Gi
-    rightsInMesh: true
     rights:
-      - {name: novacron-api, prefix: api/, may: write}
       - {name: web, namespace: shop, prefix: shop/, may: write}
   agent:
     resources:

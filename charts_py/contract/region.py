@@ -190,12 +190,6 @@ class RegionSettings:
     def cloud(self) -> Cloud:
         return CLOUDS[self.provider]
 
-    @property
-    def has_mesh_rights(self) -> bool:
-        """Whether the etcd members apply `consensus.rights` to identities from the service mesh."""
-        is_requested = self.consensus.rights is not None and bool(self.consensus.rights_in_mesh)
-        return is_requested and self.service_mesh.enabled
-
 
 @dataclass(frozen=True, kw_only=True)
 class FleetSettings(Additions, RegionSettings):

@@ -347,7 +347,7 @@ class RiskRule(Enum):
         "traffic-denied",
         WARNING,
         "A new policy denies a namespace's traffic, or an allow rule or a ServiceAccount's last entry in "
-        "`consensus.rights` is deleted while its clients run.",
+        "`consensus.rights` is deleted while its clients run, or etcd starts to enforce that list.",
     )
     UPGRADE_UNSUPPORTED = (
         "upgrade-unsupported",

@@ -15,6 +15,10 @@ _JAEGER: Final = "for Jaeger, write `traces: {}` directly under `defaults` or a 
 _POSTGRESQL: Final = "write `postgresql: {configuration: {work_mem: 16MB}}`"
 _REDIS: Final = "write `redis: {configuration: {maxmemory-policy: allkeys-lru}}`"
 _OUR_SPELLING: Final[dict[KeyPath, str]] = {
+    ("consensus", "rightsInMesh"): (
+        "delete it, because consensus.rights always applies in a mesh. List each client's ServiceAccount "
+        "there, with name and namespace"
+    ),
     ("grafana",): _GRAFANA,
     ("monitoring", "grafana"): _GRAFANA,
     ("jaeger",): _JAEGER,
@@ -27,7 +31,7 @@ _OUR_SPELLING: Final[dict[KeyPath, str]] = {
     ),
     ("redis", "configuration"): _REDIS,
 }
-"""Hints by the path below a region, for what a NovaCronCluster or a common Helm chart spells differently."""
+"""Hints by the path below a region, for removed keys and for what another tool spells differently."""
 
 
 def spelling_hint(path: KeyPath) -> str | None:

@@ -284,7 +284,7 @@ def certificate_right_warnings(sources: Iterable[FleetSource]) -> Iterator[Probl
             path = setting_path(file.root, region.position, ("consensus", "rights"))
             by_list.setdefault(path, []).append(region)
         for path, regions in by_list.items():
-            if not all(region.has_mesh_rights for region in regions):
+            if not all(region.service_mesh.enabled for region in regions):
                 continue
             for position, right in enumerate(regions[0].consensus.rights or ()):
                 if right.namespace is None and names.needs_certificate(right.name):

@@ -153,7 +153,7 @@ def test_budget_that_protects_a_single_monitoring_pod_is_reported(tmp_path, name
 @pytest.mark.parametrize(
     ("entry", "second_has_mesh", "lines"),
     [
-        ("name: web", "true", [8]),
+        ("name: web", "true", [7]),
         ("name: web", "false", []),
         ("name: web, namespace: shop", "true", []),
         ("name: novacron-api", "true", []),
@@ -163,7 +163,7 @@ def test_certificate_entry_is_reported_if_only_meshes_use_it(tmp_path, entry, se
     file = tmp_path / "lab.yaml"
     file.write_text(
         "environment: lab\nversion: 3.7.0\ndefaults:\n  serviceMesh: {enabled: true}\n"
-        f"  consensus:\n    rightsInMesh: true\n    rights:\n      - {{{entry}}}\n"
+        f"  consensus:\n    rights:\n      - {{{entry}}}\n"
         f"regions: [{{name: one}}, {{name: two, serviceMesh: {{enabled: {second_has_mesh}}}}}]\n"
     )
     assert [problem.line for problem in certificate_right_warnings(read_sources(file))] == lines

@@ -29,10 +29,6 @@ defaults:
       limits: {memory: 512Mi}
     volume:
       size: 5Gi
-    # Key access per client certificate or, in a mesh, per ServiceAccount. Members always have full access.
-    rights:
-      - {name: novacron-api, prefix: api/, may: write}
-    rightsInMesh: true
   agent:
     resources:
       requests: {cpu: 50m, memory: 128Mi}

@@ -32,6 +32,7 @@ def render_fleet_file(cluster: Manifest, federations: Iterable[Manifest] = ()) -
     regions = _regions(spec, cluster.get("status") or {}, federation_specs)
     defaults = {
         "dwcp": to_plain_data(spec.dwcp),
+        "consensus": to_plain_data(spec.consensus) or None,
         "security": to_plain_data(spec.security) if spec.security else None,
     }
     _move_shared_add_ons(regions, defaults)

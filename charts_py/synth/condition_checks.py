@@ -119,8 +119,6 @@ CHECKS: Final[Mapping[Condition, Callable[[Use], object]]] = {
     conditions.OWN_AUTOSCALER: _sets_autoscaler,
     conditions.MESH: lambda use: use.region.service_mesh.enabled,
     conditions.PLAIN_HTTP: lambda use: not is_met(conditions.MESH, use),
-    conditions.RIGHTS: lambda use: use.region.consensus.rights is not None,
-    conditions.RIGHTS_ENFORCED: lambda use: not is_met(conditions.MESH, use) or use.region.has_mesh_rights,
     conditions.API_HOST: lambda use: use.region.api.host,
     conditions.PUBLISHED_NAMES: lambda use: (
         _has_gateway(use.region)

@@ -62,7 +62,6 @@ class _Value(NamedTuple):
 class _Ignored(NamedTuple):
     path: KeyPath
     message: str
-    despite_other_uses: bool = False
 
 
 def ignored_setting_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
@@ -92,12 +91,9 @@ def _messages(file: FleetSource) -> dict[KeyPath, str]:
     in_use: set[KeyPath] = set()
     # A value that regions share through an anchor is like a default: one region that uses it is enough.
     for copies in group_by(values, lambda value: file.root.mark_of(value.path)).values():
-        reasons = {value.path: _why_ignored(value, file) for value in copies}
-        first, *others = reasons.values()
+        first, *others = (_why_ignored(value, file) for value in copies)
         if first and all(others):
             ignored[copies[0].path] = first
-        elif urgent := {path: each for path, each in reasons.items() if each and each.despite_other_uses}:
-            ignored |= urgent
         else:
             in_use.update(each for value in copies if not value.is_default for each in _prefixes(value.path))
 
@@ -127,15 +123,12 @@ def _why_ignored(value: _Value, file: FleetSource) -> _Ignored | None:
             Use(value.setting, value.value, each, file.environment, installed_add_ons) for each in regions
         )
         remaining = [use.region for use in uses if is_met(condition, use)]
-        if not remaining or (condition.in_every_region and len(remaining) < len(regions)):
-            affected = [each for each in regions if each not in remaining]
-            where = f" in {_names(affected)}" if value.path[0] == "defaults" else ""
+        if not remaining:
+            where = f" in {_names(regions)}" if value.path[0] == "defaults" else ""
             reason = f"it applies only if {condition.text.replace('`', '')}"
             fix = f"{condition.fix}, or remove the setting" if condition.fix else "Remove the setting"
-            if condition.in_every_region:
-                fix = condition.fix  # Other regions may rely on the setting.
             message = f"this setting has no effect{where}, because {reason}. {fix}"
-            return _Ignored(path, message, despite_other_uses=condition.in_every_region)
+            return _Ignored(path, message)
         regions = remaining
     return None
 

@@ -33,7 +33,6 @@ from dwcp_runtime.consensus.execute import transfer_leadership
 from dwcp_runtime.consensus.measurements import Measurements
 from dwcp_runtime.consensus.member import private_files
 from dwcp_runtime.consensus.member.data_dir import DataDirError
-from dwcp_runtime.consensus.member.enrolled_hosts import EnrolledHosts
 from dwcp_runtime.consensus.member.local_member import LocalMember
 from dwcp_runtime.consensus.member.options import ALL_INTERFACES, MemberOptions
 from dwcp_runtime.consensus.member.snapshots import SnapshotError, SnapshotManager
@@ -435,12 +434,10 @@ class Agent:
 
 
 def _key_permissions(member: LocalMember) -> PermissionPolicy | None:
-    if member.trust is None:
+    if member.trust is None or member.options.plain_keys:
         return None
-    hosts = member.options.hosts
     return PermissionPolicy(
         configured=member.options.permissions,
         members=member.trust.members,
         me=member.options.holder,
-        hosts=EnrolledHosts(hosts).names if hosts is not None else frozenset,
     )

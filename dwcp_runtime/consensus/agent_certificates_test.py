@@ -222,6 +222,33 @@ def test_expired_certificate_is_reported_and_member_starts_after_renewal(lab, ca
     lab.wait_for_voters(0, 0)
 
 
+def write_client_certificate(ca, name, directory):
+    issued = ca.issue_cert(name)
+    (directory / "ca.crt").write_bytes(ca.cert_pem.bytes())
+    (directory / "tls.key").write_bytes(issued.private_key_pem.bytes())
+    (directory / "tls.crt").write_bytes(issued.cert_chain_pems[0].bytes())
+
+
+@pytest.mark.slow
+async def test_certificate_without_a_right_can_use_no_key_by_default(lab, ca, tmp_path):
+    lab.trust(ca)
+    lab.issue(ca, 0)
+    lab.start_cluster(0)
+    write_client_certificate(ca, "shop.example", tmp_path)
+    put(lab, 0, "api/job", b"1")
+    async with ConsensusClient([lab.client_endpoint(0)[0]], tls=tmp_path) as client:
+        for forbidden_call in (
+            client.get("api/job"),
+            client.list(""),
+            client.commit([DeletePrefix("api/")]),
+            client.lease(60),
+            anext(client.watch("", after=1)),
+        ):
+            with pytest.raises(RefusedError, match=r"add \{name: shop.example, prefix: "):
+                await forbidden_call
+    assert get(lab, 0, "api/job") == b"1"
+
+
 @pytest.mark.slow
 async def test_key_permissions_restrict_client_certificates_but_not_members(lab, ca, tmp_path):
     lab.trust(ca)
@@ -235,10 +262,7 @@ async def test_key_permissions_restrict_client_certificates_but_not_members(lab,
         "api:read:vm/",
     ]
     lab.start_cluster(0)
-    (tmp_path / "ca.crt").write_bytes(ca.cert_pem.bytes())
-    issued = ca.issue_cert("api")
-    (tmp_path / "tls.key").write_bytes(issued.private_key_pem.bytes())
-    (tmp_path / "tls.crt").write_bytes(issued.cert_chain_pems[0].bytes())
+    write_client_certificate(ca, "api", tmp_path)
     put(lab, 0, "vm/42", b"1")
     members = [lab.client_endpoint(0)[0]]
     async with ConsensusClient(members, tls=tmp_path) as client:

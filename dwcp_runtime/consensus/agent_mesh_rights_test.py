@@ -134,13 +134,9 @@ def test_member_certificate_still_has_full_access_without_the_sidecar(member):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("variables", [{}, {"NOVACRON_KEY_RIGHTS": "", "NOVACRON_PLAIN_KEYS": "true"}])
-def test_member_refuses_to_start_if_mesh_rights_would_restrict_nothing(
-    tools, tmp_path, monkeypatch, variables
-):
-    for name, value in variables.items():
-        monkeypatch.setenv(name, value)
+def test_member_refuses_to_start_if_mesh_rights_would_restrict_nothing(tools, tmp_path, monkeypatch):
+    monkeypatch.setenv("NOVACRON_PLAIN_KEYS", "true")
     lab = CertifiedLab(tools, tmp_path)
     result = lab.run(*lab.member_args(0), "--mesh-rights")
     assert result.returncode == 2
-    assert "--mesh-rights needs an access control list" in result.stderr
+    assert "--mesh-rights would restrict nothing" in result.stderr

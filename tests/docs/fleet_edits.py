@@ -235,8 +235,8 @@ def _features(plain: Fleet) -> dict[str, Procedure]:
         "etcd-permissions": follow("reference/consensus-api", plain, "rights:"),
         "hosts": follow("guides/vm-replication", plain, "dwcpEndpoint", "group: east"),
         "istio": follow("guides/istio", in_europe, "serviceMesh"),
-        "istio-rights": follow("guides/istio", in_europe, "rightsInMesh", "serviceMesh"),
-        "istio-rights-later": follow("guides/istio", in_europe, "serviceMesh", "rightsInMesh"),
+        "istio-rights": follow("guides/istio", in_europe, "rights:", "serviceMesh"),
+        "istio-rights-later": follow("guides/istio", in_europe, "serviceMesh", "rights:"),
         "karpenter": follow("guides/nodes", plain, "autoscaler: karpenter", "tolerations"),
         "monitoring": follow(
             "guides/monitoring", plain, "dashboards: {}", "alert-receivers", "podAntiAffinity", "prices:"

@@ -19,7 +19,7 @@ SSO = "api: {signOn: {proxy: sso, readers: [staff], admins: [on-call]}}"
 OLD_API = "version: 3.7.0"
 RIGHTS = "consensus: {rights: [{name: shop, prefix: shop/, may: read}]}"
 MESH = "serviceMesh: {enabled: true}"
-MESH_RIGHTS = "consensus: {rightsInMesh: true, rights: [{name: web, namespace: shop, prefix: shop/}]}"
+MESH_RIGHTS = "consensus: {rights: [{name: web, namespace: shop, prefix: shop/}]}"
 KUBE_API = "network: {kubeApiCIDRs: [10.0.0.0/16]}"
 ENDPOINT = "network: {dwcpEndpoint: 'us.example.com:8888', dwcpCIDRs: [203.0.113.0/24]}"
 PEER = "[{name: eu-west-1, network: {dwcpEndpoint: 'eu.example.com:8888', dwcpCIDRs: [198.51.100.0/24]}}]"
@@ -60,17 +60,11 @@ WEAKENING = {
     ),
     "more admins": Edit(f"{WIDER} NovaCronRegion", SSO, SSO.replace("on-call", "staff")),
     "more readers": Edit(f"{WIDER} NovaCronRegion", SSO, SSO.replace("staff", "guests")),
-    "rights removed": Edit(f"{OFF} StatefulSet", RIGHTS),
-    "empty rights removed": Edit(f"{OFF} StatefulSet", "consensus: {rights: []}"),
     "rights replaced by plainKeys": Edit(f"{OFF} StatefulSet", RIGHTS, "consensus: {plainKeys: true}"),
-    "rights lost to the mesh": Edit(f"{OFF} StatefulSet", new=MESH, unchanged=RIGHTS),
-    "rightsInMesh turned off": Edit(
-        f"{OFF} StatefulSet", MESH_RIGHTS, MESH_RIGHTS.replace("true", "false"), MESH
-    ),
-    "rights removed in a mesh": Edit(f"{OFF} StatefulSet", MESH_RIGHTS, unchanged=MESH),
     "right for another namespace": Edit(
         f"{WIDER} StatefulSet", MESH_RIGHTS, MESH_RIGHTS.replace("namespace: shop", "namespace: other"), MESH
     ),
+    "first right": Edit(f"{WIDER} StatefulSet", new=RIGHTS),
     "right to write": Edit(f"{WIDER} StatefulSet", RIGHTS, RIGHTS.replace("read", "write")),
     "right to more keys": Edit(f"{WIDER} StatefulSet", RIGHTS, RIGHTS.replace("shop/", "s")),
     "plainKeys": Edit(f"{OFF} StatefulSet", new="consensus: {plainKeys: true}"),
@@ -103,13 +97,13 @@ WEAKENING = {
     "project": Edit(OFF, new="argocd: {project: default}"),
 }
 HARMLESS = {
-    "controls added": Edit(new="\n".join([SSO, RIGHTS, KUBE_API])),
+    "controls added": Edit(new="\n".join([SSO, KUBE_API])),
     "signOn removed where the API refuses the proxy": Edit(old=SSO, unchanged="version: 4.0.0"),
     "admin becomes reader": Edit(old=SSO, new="api: {signOn: {proxy: sso, readers: [on-call]}}"),
     "narrower right": Edit(old=RIGHTS.replace("read", "write"), new=RIGHTS.replace("shop/", "shop/a")),
     "last right removed": Edit(old=RIGHTS, new="consensus: {rights: []}"),
-    "mesh with rightsInMesh": Edit(new=MESH, unchanged=MESH_RIGHTS),
-    "rightsInMesh turned on": Edit(old=RIGHTS, new=MESH_RIGHTS, unchanged=MESH),
+    "mesh with rights": Edit(new=MESH, unchanged=MESH_RIGHTS),
+    "rights removed": Edit(old=RIGHTS),
     "mesh without rights": Edit(new=MESH),
     "fewer registries": Edit(old=POLICY.replace("/team", ""), new=POLICY, unchanged=PINNED),
     "last peer removed": Edit(old=PEER, unchanged=ENDPOINT),

@@ -76,21 +76,6 @@ def test_written_default_of_a_disabled_feature_gets_no_warning(warnings):
     assert not warnings("api: {spot: false}, monitoring: {namespace: monitoring}", top="argocd: {mode: none}")
 
 
-def test_rights_in_a_mesh_get_a_warning_that_states_the_consequence(warnings):
-    found = warnings(east="serviceMesh: {enabled: true}, consensus: {rights: [{name: a, may: read}]}")
-    assert list(found) == ["regions[0].consensus.rights"]
-    assert "can read and write all keys" in found["regions[0].consensus.rights"].message
-    assert "set consensus.rightsInMesh to true" in found["regions[0].consensus.rights"].message
-
-
-def test_rights_in_a_mesh_get_a_warning_although_another_region_enforces_them(warnings):
-    rights, mesh = "{rights: [{name: novacron-api}]}", "serviceMesh: {enabled: true}"
-    found = warnings(f"consensus: {rights}", west=mesh)
-    assert "no effect in west," in found["defaults.consensus.rights"].message
-    found = warnings(east=f"consensus: &shared {rights}", west=f"consensus: *shared, {mesh}")
-    assert list(found) == ["regions[1].consensus.rights"]
-
-
 @pytest.mark.parametrize(
     ("mesh", "entry", "keys"),
     [
@@ -102,13 +87,8 @@ def test_rights_in_a_mesh_get_a_warning_although_another_region_enforces_them(wa
     ],
 )
 def test_right_that_no_client_can_match_gets_a_warning(warnings, mesh, entry, keys):
-    settings = f"serviceMesh: {{enabled: {mesh}}}, consensus: {{rightsInMesh: true, rights: [{entry}]}}"
+    settings = f"serviceMesh: {{enabled: {mesh}}}, consensus: {{rights: [{entry}]}}"
     assert list(warnings(settings)) == keys
-
-
-def test_rights_in_mesh_without_rights_gets_a_warning(warnings):
-    found = warnings("serviceMesh: {enabled: true}, consensus: {rightsInMesh: true}")
-    assert list(found) == ["defaults.consensus.rightsInMesh"]
 
 
 def test_warning_does_not_advise_removing_a_sibling_that_is_in_use(warnings):

@@ -124,6 +124,9 @@ def test_previous_service_account_stays_authorized_until_the_printed_name_is_rev
 
 
 def test_reverted_release_keeps_the_access_that_it_added(fleet):
+    with fleet.editing() as settings:
+        settings["defaults"]["consensus"] = {"rights": [{"name": "web", "namespace": "shop"}]}
+    fleet.commit()
     fleet.declare(REDIS, POSTGRESQL, API, "consensus.allow_from")
     fleet.commit()
     added = fleet.grants()

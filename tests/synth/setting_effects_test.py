@@ -32,7 +32,6 @@ _ONE_VALUE = "It has only one valid value."
 
 EXCEPTIONS = {
     "applications": _IN_ADVANCE,
-    "consensus.rightsInMesh": _IN_ADVANCE,
     "network.dwcpBalancerClass": _IN_ADVANCE,
     "serviceMesh.loadBalancer": _IN_ADVANCE,
     "serviceMesh.loadBalancerClass": _IN_ADVANCE,

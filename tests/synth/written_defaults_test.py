@@ -109,7 +109,7 @@ DESCRIBED_DEFAULTS = {
     "Backup.recovering": False,
     "Backup.schedules": {},
     "ChartChecks.style": "warning",
-    "Consensus.rightsInMesh": False,
+    "Consensus.rights": [],
     "Disks.driver": "ebs.csi.aws.com",
     "Disks.type": "gp3",
     "FleetFile.home": "us-east-1",

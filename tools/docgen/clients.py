@@ -90,9 +90,7 @@ CLIENTS: Final[Mapping[str, Client]] = {
     "program": Client(
         description="your application",
         credential="certificate from the region's CA, or its ServiceAccount in a mesh",
-        permissions={
-            KEYS: "read and write keys and change the voter count, unless `consensus.rights` restricts it"
-        },
+        permissions={KEYS: "the keys that `consensus.rights` grants it"},
     ),
     "reader": Client(
         description="API user with the reader role",

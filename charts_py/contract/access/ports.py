@@ -102,8 +102,8 @@ PORT_GUARDS: Final[Mapping[str, Mapping[Port, PortGuard]]] = {
             "except for "
             f"health checks and `{http_paths.CONSENSUS_STATUS}`. In a mesh, the sidecars' mutual TLS "
             "replaces it. `consensus.plainKeys` turns it off",
-            exposes="etcd cluster status, and read and write access to members and keys. `consensus.rights` "
-            "restricts the keys, in a mesh only with `consensus.rightsInMesh`",
+            exposes="etcd cluster status, and the keys that `consensus.rights` grants. Members and the "
+            "operator can use all keys and change the membership",
         ),
         CONSENSUS_METRICS: _METRICS_GUARD,
         ETCD_CLIENT: PortGuard(

@@ -76,14 +76,12 @@ PLAIN_KEYS_VARIABLE: Final = "NOVACRON_PLAIN_KEYS"
 """`true` stands for a consensus member's `--plain-keys` option, which older versions would reject."""
 
 KEY_PERMISSIONS_VARIABLE: Final = "NOVACRON_KEY_RIGHTS"
-"""The values of a consensus member's `--right` options, separated by spaces. If it is empty, only member
-certificates have access. If it is unset, every certificate has full access.
+"""The values of a consensus member's `--right` options, separated by spaces. The manifests set it even if it
+is empty, because without it a 3.7 member gives every certificate full access.
 """
 
 MESH_RIGHTS_OPTION: Final = "--mesh-rights"
-"""Makes a consensus member identify clients through its sidecar. It is an option, so that an older member
-exits and stops the rollout. With a variable, that member would become ready and deny every client.
-"""
+"""Makes a consensus member identify clients through its sidecar."""
 
 KEY_STORE_VARIABLE: Final = "NOVACRON_KEY_STORE"
 """The value of a consensus member's `--store-limit` option. The default is `KEY_STORE_LIMIT`."""

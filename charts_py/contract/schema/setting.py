@@ -30,8 +30,6 @@ class Condition:
     """Precedes "or remove the setting" in the warning. Empty if meeting the condition is bad advice."""
     includes_default: bool = False
     """Whether writing down the default also gets the warning, because that value asks for something too."""
-    in_every_region: bool = False
-    """Whether one region without the effect gets the warning, even if other regions use the same value."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -69,13 +69,6 @@ OWN_AUTOSCALER: Final = Condition(
 MESH: Final = _equals("serviceMesh.enabled", "true")
 PLAIN_HTTP: Final = Condition(text="`serviceMesh.enabled` is `false`", fix="")
 """Disabling the mesh for `consensus.plainKeys` would open etcd to clients without a certificate."""
-RIGHTS: Final = _is_set("consensus.rights")
-RIGHTS_ENFORCED: Final = Condition(
-    text="`serviceMesh.enabled` is `false` or `consensus.rightsInMesh` is `true`",
-    fix="Every client that may connect to etcd can read and write all keys. List each client's "
-    "ServiceAccount with name and namespace, and set consensus.rightsInMesh to true",
-    in_every_region=True,
-)
 API_HOST: Final = _is_set("api.host")
 
 PUBLISHED_NAMES: Final = Condition(

@@ -11,6 +11,7 @@ from charts_py.contract.schema.setting import CelRule, optional, setting
 from charts_py.contract.settings.cluster_region import MAX_REGIONS, ClusterRegion
 from charts_py.contract.settings.dwcp import Dwcp, Peer
 from charts_py.contract.settings.platform import Security
+from charts_py.contract.settings.workloads import KeyRight, key_rights
 
 Management = Literal["GitOps", "Operator"]
 Topology = Literal["Mesh", "HubAndSpoke", "Hierarchy"]
@@ -37,6 +38,13 @@ class ClusterMesh:
     enabled: bool = setting(
         "Whether to use the Istio service mesh. Istio must be installed in each cluster.", default=False
     )
+
+
+@dataclass(frozen=True, kw_only=True)
+class ClusterConsensus:
+    """Access to etcd."""
+
+    rights: tuple[KeyRight, ...] | None = key_rights()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -69,6 +77,9 @@ class NovaCronClusterSpec:
     )
     service_mesh: ClusterMesh = setting(
         "Istio service mesh settings of all regions.", default_factory=ClusterMesh
+    )
+    consensus: ClusterConsensus | None = optional(
+        "Access of your clients to etcd in all regions.", "your clients can use no key"
     )
     security: Security | None = optional(
         "Source of the TLS certificates. Regions that exchange data need cert-manager issuers that chain to "

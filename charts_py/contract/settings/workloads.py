@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import ClassVar, Literal
+from typing import Any, ClassVar, Literal
 
 from charts_py.contract import names
 from charts_py.contract.processes import commands
@@ -161,6 +161,17 @@ class KeyRight:
         return f"{client}:{self.may}:{self.prefix}"
 
 
+def key_rights() -> Any:
+    """Declare `consensus.rights`, which a fleet file and a NovaCronCluster share."""
+    return optional(
+        "The etcd keys that each of your clients can use, by client certificate or ServiceAccount. The "
+        "members, the operator and the regional API need no entry.",
+        "none: your clients can use no key",
+        max_items=100,
+        implied=(),
+    )
+
+
 @dataclass(frozen=True, kw_only=True)
 class Consensus:
     """Pods of the etcd cluster. `dwcp.acp.nodes` sets their number."""
@@ -191,20 +202,7 @@ class Consensus:
         default=False,
         only_if=(conditions.PLAIN_HTTP,),
     )
-    rights: tuple[KeyRight, ...] | None = optional(
-        "Access control list for etcd keys, by client certificate or ServiceAccount. If it is set, "
-        "clients that it does not list are denied. The members and the operator always have full access.",
-        "none: every certificate from the region's CA has full access",
-        max_items=100,
-        only_if=(conditions.RIGHTS_ENFORCED,),
-    )
-    rights_in_mesh: bool | None = optional(
-        "Whether `rights` also applies in a service mesh, where it identifies each client by its "
-        "ServiceAccount. List your clients before you turn it on.",
-        "`false`: in a mesh, every client that may connect has full access",
-        implied=False,
-        only_if=(conditions.RIGHTS,),
-    )
+    rights: tuple[KeyRight, ...] | None = key_rights()
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -34,8 +34,6 @@ GRACE_SECONDS: Final = 60
 QUORUM_PERCENT: Final = "51%"
 """The share of members that must stay available. Rounded up, it is a quorum for up to 49 members."""
 
-_AGENTS_CONFIG: Final = "agents-config"
-
 STARTUP_TIMEOUT_SECONDS: Final = 600
 """How long a member may take to start. A member that lost its volume must first receive a full snapshot."""
 
@@ -103,7 +101,6 @@ def _stateful_set(region: Region) -> Manifest:
 
 def _pod(region: Region) -> dict[str, Any]:
     other_members = {"labelSelector": labels.match_labels(names.CONSENSUS), "topologyKey": labels.HOSTNAME}
-    agent_config = {"name": _AGENTS_CONFIG, "configMap": {"name": names.DWCP_CONFIG, "optional": True}}
     return pods.spec(
         _container(region),
         account=names.CONSENSUS,
@@ -117,22 +114,17 @@ def _pod(region: Region) -> dict[str, Any]:
             **spot.excluding_affinity(region.cloud),
         },
         topologySpreadConstraints=[pods.spread_over_zones(region, names.CONSENSUS)],
-        volumes=[
-            pods.tls_volume(names.CONSENSUS),
-            pods.TMP_VOLUME,
-            *([agent_config] if _needs_host_list(region) else []),
-        ],
+        volumes=[pods.tls_volume(names.CONSENSUS), pods.TMP_VOLUME],
     )
 
 
 def _container(region: Region) -> dict[str, Any]:
-    agent_config = {"name": _AGENTS_CONFIG, "mountPath": commands.CONFIG_MOUNT, "readOnly": True}
     return pods.container(
         names.CONSENSUS_CONTAINER,
         region.image("consensus"),
         args=[
             *commands.role_arguments("consensus"),
-            *([commands.MESH_RIGHTS_OPTION] if region.has_mesh_rights else []),
+            *([commands.MESH_RIGHTS_OPTION] if in_mesh(region, names.CONSENSUS) else []),
         ],
         env=[
             *pods.environment(region),
@@ -147,26 +139,16 @@ def _container(region: Region) -> dict[str, Any]:
             {"name": names.CONSENSUS_DATA, "mountPath": commands.DATA_MOUNT},
             pods.TLS_MOUNT,
             pods.TMP_MOUNT,
-            *([agent_config] if _needs_host_list(region) else []),
         ],
     )
 
 
-def _needs_host_list(region: Region) -> bool:
-    """Return whether members need the names of the hypervisor hosts that send recovery points.
-
-    A host's certificate must not grant access to consensus, and older certificates are not marked as host
-    certificates. The list is a mounted file, so adding a host needs no restart.
-    """
-    return bool(region.store.hosts) and region.dwcp.enabled and not allows_plaintext(region)
-
-
 def _feature_variables(region: Region) -> dict[str, str]:
     variables = {}
-    if allows_plaintext(region) and not region.has_mesh_rights:
+    if region.consensus.plain_keys and not in_mesh(region, names.CONSENSUS):
         variables[commands.PLAIN_KEYS_VARIABLE] = "true"
-    elif region.consensus.rights is not None:
-        variables[commands.KEY_PERMISSIONS_VARIABLE] = " ".join(map(str, region.consensus.rights))
+    else:
+        variables[commands.KEY_PERMISSIONS_VARIABLE] = " ".join(map(str, region.consensus.rights or ()))
     if region.consensus.store_limit != commands.KEY_STORE_LIMIT:
         variables[commands.KEY_STORE_VARIABLE] = region.consensus.store_limit
     return variables

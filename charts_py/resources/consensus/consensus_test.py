@@ -62,28 +62,33 @@ def test_member_count_does_not_change_the_manifests():
     assert consensus.manifests(region_with_members(5)) == consensus.manifests(region_with_members(7))
 
 
-def test_acl_variable_is_set_only_when_configured_and_without_a_mesh():
-    def acl_variable(region: Region) -> str | None:
-        variables = {each["name"]: each.get("value") for each in pod(region)["containers"][0]["env"]}
-        return variables.get(commands.KEY_PERMISSIONS_VARIABLE)
+@pytest.mark.parametrize("has_mesh", [False, True])
+@pytest.mark.parametrize(
+    ("rights", "entries"),
+    [
+        (None, ""),
+        ((), ""),
+        (
+            (KeyRight(name="web", namespace="shop", prefix="shop/", may="write"), KeyRight(name="auditor")),
+            "shop/web:write:shop/ auditor:read:",
+        ),
+    ],
+)
+def test_members_always_get_an_access_control_list(has_mesh, rights, entries):
+    arguments, variables = access_settings(Consensus(rights=rights), has_mesh=has_mesh)
+    assert variables == {commands.KEY_PERMISSIONS_VARIABLE: entries}
+    assert arguments == ["consensus", *["--mesh-rights"] * has_mesh]
 
-    acl = (KeyRight(name="novacron-api", prefix="api/", may="write"), KeyRight(name="auditor"))
-    with_acl = replace(LAB, consensus=Consensus(rights=acl))
-    assert acl_variable(LAB) is None
-    assert acl_variable(with_acl) == "novacron-api:write:api/ auditor:read:"
-    assert acl_variable(replace(LAB, consensus=Consensus(rights=()))) == ""
-    assert acl_variable(replace(with_acl, service_mesh=ServiceMesh(enabled=True))) is None
+
+def test_plain_keys_replace_the_list_only_outside_a_mesh():
+    plain = Consensus(plain_keys=True)
+    assert access_settings(plain, has_mesh=False) == (["consensus"], {commands.PLAIN_KEYS_VARIABLE: "true"})
+    assert access_settings(plain, has_mesh=True) == access_settings(Consensus(), has_mesh=True)
 
 
-def test_rights_in_mesh_changes_the_members_only_in_a_mesh_with_rights():
-    rights, mesh = (KeyRight(name="web", namespace="shop"),), ServiceMesh(enabled=True)
-    opted_in = Consensus(rights=rights, rights_in_mesh=True)
-    container = pod(replace(LAB, consensus=opted_in, service_mesh=mesh))["containers"][0]
-    variables = {each["name"]: each.get("value") for each in container["env"]}
-    assert container["args"] == ["consensus", "--mesh-rights"]
-    assert variables[commands.KEY_PERMISSIONS_VARIABLE] == "shop/web:read:"
-    assert commands.PLAIN_KEYS_VARIABLE not in variables
-
-    assert pod(replace(LAB, consensus=opted_in)) == pod(replace(LAB, consensus=Consensus(rights=rights)))
-    in_mesh = replace(LAB, service_mesh=mesh)
-    assert pod(replace(in_mesh, consensus=Consensus(rights_in_mesh=True))) == pod(in_mesh)
+def access_settings(settings, *, has_mesh):
+    region = replace(LAB, consensus=settings, service_mesh=ServiceMesh(enabled=has_mesh))
+    (container,) = pod(region)["containers"]
+    relevant = (commands.KEY_PERMISSIONS_VARIABLE, commands.PLAIN_KEYS_VARIABLE)
+    variables = {each["name"]: each["value"] for each in container["env"] if each["name"] in relevant}
+    return container["args"], variables

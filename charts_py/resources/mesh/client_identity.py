@@ -1,12 +1,12 @@
 """Generate the objects that keep a client from choosing the identity that an etcd member sees.
 
-With `consensus.rightsInMesh`, members trust the `X-Forwarded-Client-Cert` header that their sidecar sends.
+In a mesh, members trust the `X-Forwarded-Client-Cert` header that their sidecar sends.
 The sidecar must therefore write that header on every request that it forwards.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.access import ports
@@ -15,9 +15,6 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
 from charts_py.resources.mesh.envoy_filter import http_settings
 from charts_py.resources.objects import add_on
-
-if TYPE_CHECKING:
-    from charts_py.contract.region import Region
 
 NAME: Final = f"{names.CONSENSUS}-client-identity"
 
@@ -39,9 +36,7 @@ whether it is set for the mesh or in a pod annotation.
 """
 
 
-def manifests(region: Region) -> list[Manifest]:
-    if not region.has_mesh_rights:
-        return []
+def manifests() -> list[Manifest]:
     members = labels.selector(names.CONSENSUS)
     return [
         http_settings(_REPLACE_HEADER, NAME, names.NAMESPACE, members, "SIDECAR_INBOUND"),

@@ -30,7 +30,7 @@ def manifests(region: Region) -> list[Manifest]:
         return []
     objects = [*security_policies(region), *mesh_traffic.manifests(region), _telemetry()]
     objects += proxy_timeouts.manifests(region)
-    objects += client_identity.manifests(region)
+    objects += client_identity.manifests()
     if region.backup.recovering:
         objects += _injection_policy(region)
     return objects

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from copy import deepcopy
 from dataclasses import dataclass
 from functools import cache
 from typing import Any, Final
@@ -269,12 +270,24 @@ def _version(crd: Crd) -> dict[str, Any]:
                     "apiVersion": {"type": "string"},
                     "kind": {"type": "string"},
                     "metadata": {"type": "object"},
-                    "spec": json_schema(crd.spec, strict=False, cel=True),
+                    "spec": _spec(crd),
                     "status": _status(crd.status),
                 },
             }
         },
     }
+
+
+def _spec(crd: Crd) -> Schema:
+    schema = json_schema(crd.spec, strict=False, cel=True)
+    if crd.spec is NovaCronRegionSpec:
+        # A rollback to a commit of 3.7 compares its NovaCronRegion with a dry run against this CRD. An
+        # undeclared field would fail that comparison, so Argo CD would never apply the old CRD.
+        schema = deepcopy(schema)
+        schema["properties"]["consensus"]["properties"]["rightsInMesh"] = _boolean(
+            "Not a setting. It lets a region roll back to the manifests of NovaCron 3.7, which contain it."
+        )
+    return schema
 
 
 def _status(properties: dict[str, Any]) -> dict[str, Any]:

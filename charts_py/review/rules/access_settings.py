@@ -142,7 +142,7 @@ class _KeyGrant(NamedTuple):
 
 @on_apply
 def etcd_access_weakened(review: ObjectReview) -> Iterator[Risk]:
-    """Read what the members enforce, because `consensus.rights` can stay set and lose its effect."""
+    """Read what the members enforce, because a patch or a rollback can remove their list."""
     if not _updates_workload(review, names.CONSENSUS) or _accepts_anonymous_clients(review.old):
         return
 
@@ -165,13 +165,41 @@ def etcd_access_weakened(review: ObjectReview) -> Iterator[Risk]:
         yield _turned_off(
             "the members stop enforcing consensus.rights, so every client that an AuthorizationPolicy admits "
             "can read and change every etcd key",
-            "list each client's ServiceAccount in consensus.rights, and set consensus.rightsInMesh to true",
+            "keep the members' access control list, and add each ServiceAccount to consensus.rights",
         )
     else:
         yield _turned_off(
             "every client certificate from the region's CA can read and change every etcd key",
-            "keep consensus.rights; an empty list denies all of your clients",
+            "keep the members' access control list, and list each client in consensus.rights",
         )
+
+
+@on_apply
+def etcd_access_restricted(review: ObjectReview) -> Iterator[Risk]:
+    """Report who keeps which keys when the members start to enforce a list, as in an upgrade from 3.7."""
+    if not _updates_workload(review, names.CONSENSUS) or _key_grants(review.old) is not None:
+        return
+    grants = _key_grants(review.new)
+    if grants is None:
+        return
+
+    if _accepts_anonymous_clients(review.old):
+        clients = "clients without a certificate"
+    elif _has_sidecar(review.old):
+        clients = "the clients that the mesh admits, and port forwards without a certificate,"
+    else:
+        clients = "client certificates from the region's CA"
+    in_mesh = client_identity.is_trusted_by(review.new)
+    remaining = (
+        ", ".join(sorted({grant.describe(in_mesh) for grant in grants}))
+        or "none of your clients may use a key"
+    )
+    yield Risk(
+        RiskRule.TRAFFIC_DENIED,
+        f"{clients} lose their access to all etcd keys, to membership changes and to snapshots. From now on, "
+        f"{remaining}. The regional API keeps api/, and the members and the operator keep full access",
+        "make sure that consensus.rights lists each of your clients",
+    )
 
 
 @on_apply

@@ -1,6 +1,7 @@
 """How the diff rates changes to `consensus.rights` in a mesh."""
 
 from charts_py.contract.labels import INJECT
+from charts_py.contract.processes import commands
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import ServiceMesh
 from charts_py.contract.settings.workloads import Consensus, KeyRight
@@ -12,18 +13,18 @@ WEB = KeyRight(name="web", namespace="shop", prefix="shop/", may="write")
 CLIENT = workload("web", "{serviceAccountName: web, containers: [{name: main}]}")
 
 
-def objects(*rights, enforced=True):
+def objects(*rights):
     region = Region(
         environment="production",
         name="one",
         cluster="one",
         version="3.7.0",
         service_mesh=ServiceMesh(enabled=True),
-        consensus=Consensus(rights=rights, rights_in_mesh=enforced),
+        consensus=Consensus(rights=rights),
     )
     (members,) = (each for each in consensus.manifests(region) if each["kind"] == "StatefulSet")
     members["spec"]["template"]["metadata"]["labels"][INJECT] = "true"
-    return [members, *client_identity.manifests(region)]
+    return [members, *client_identity.manifests()]
 
 
 def test_entry_that_loses_its_namespace_moves_from_the_service_account_to_a_certificate():
@@ -41,8 +42,23 @@ def test_removed_entry_is_a_warning_unless_its_client_is_deleted_too():
     assert not ratings(before, objects(), "StatefulSet")
 
 
-def test_turning_rights_in_mesh_off_is_a_single_danger():
-    assert ratings(objects(WEB), objects(WEB, enforced=False)) == {"danger access-control-weakened"}
+def unrestricted():
+    """Return the members that 3.7 generated in a mesh by default."""
+    members = objects()[0]
+    (container,) = members["spec"]["template"]["spec"]["containers"]
+    container.update(args=["consensus"], env=[{"name": commands.PLAIN_KEYS_VARIABLE, "value": "true"}])
+    return [members]
+
+
+def test_rollback_to_members_without_a_list_is_a_single_danger():
+    assert ratings(objects(WEB), unrestricted()) == {"danger access-control-weakened"}
+
+
+def test_first_list_names_who_loses_and_who_keeps_access():
+    (risk,) = risks(unrestricted(), objects(WEB)[:1])
+    assert risk.rule.id == "traffic-denied"
+    assert risk.consequence.startswith("the clients that the mesh admits")
+    assert "From now on, shop/web may write shop/." in risk.consequence
 
 
 def test_removing_the_identity_policy_is_a_danger_while_the_members_rely_on_it():

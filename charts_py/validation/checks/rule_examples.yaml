@@ -113,7 +113,7 @@ volume-not-backed-up:
 workload-selectors-overlap: [*web, [Deployment.apps shop/other, *workload]]
 consensus-client-unlisted:
   - - StatefulSet.apps novacron/novacron-consensus
-    - spec: {template: {metadata: {labels: {app: etcd}}, spec: {containers: [{args: [--mesh-rights]}]}}}
+    - spec: {template: {metadata: {labels: {app: etcd}}, spec: {containers: [{args: [--mesh-rights], env: [{name: NOVACRON_KEY_RIGHTS}]}]}}}
   - - AuthorizationPolicy.security.istio.io novacron/web
     - spec:
         selector: {matchLabels: {app: etcd}}

@@ -8,7 +8,6 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from charts_py.contract import names
 from charts_py.contract.access.certificates import Identity
 from charts_py.contract.processes import commands
 from charts_py.contract.program.user_error import UserError
@@ -66,9 +65,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="NAME:read|write:PREFIX",
         action="append",
         default=[],
-        help="give the certificate for NAME read or write access to keys that start with PREFIX, and deny "
-        "access that no rule grants. Repeatable (default: every certificate from the CA has full "
-        "access)",
+        help="give the certificate for NAME read or write access to keys that start with PREFIX. "
+        f"Repeatable (default: ${commands.KEY_PERMISSIONS_VARIABLE}; other clients can use no key)",
     )
     parser.add_argument(
         "--allow-host",
@@ -98,9 +96,8 @@ def read_options(arguments: argparse.Namespace) -> MemberOptions:
         data=Path(arguments.data),
         tls=None if arguments.insecure else Path(arguments.tls),
         holder=_certificate_holder(os.environ),
-        hosts=Path(commands.CONFIG_MOUNT, names.DWCP_CONFIG_FILE),
         plain_keys=arguments.plain_keys or os.environ.get(commands.PLAIN_KEYS_VARIABLE) == "true",
-        permissions=_parse_acl(arguments.right, os.environ.get(commands.KEY_PERMISSIONS_VARIABLE)),
+        permissions=_parse_acl(arguments.right, os.environ.get(commands.KEY_PERMISSIONS_VARIABLE, "")),
         mesh_rights=arguments.mesh_rights,
         allowed_hosts=tuple(arguments.allow_host),
         grant=Path(arguments.founding_grant) if arguments.founding_grant else None,
@@ -115,10 +112,9 @@ def read_options(arguments: argparse.Namespace) -> MemberOptions:
     agent_options.check_insecure_member(options, forced=arguments.force_insecure)
     if arguments.right and (options.tls is None or options.plain_keys):
         raise UserError("--right requires client certificates; remove --insecure and --plain-keys")
-    if options.mesh_rights and (options.tls is None or options.plain_keys or options.permissions is None):
+    if options.mesh_rights and (options.tls is None or options.plain_keys):
         raise UserError(
-            f"{commands.MESH_RIGHTS_OPTION} needs an access control list; pass --right or set "
-            f"{commands.KEY_PERMISSIONS_VARIABLE}, and remove --insecure, --plain-keys and "
+            f"{commands.MESH_RIGHTS_OPTION} would restrict nothing; remove --insecure, --plain-keys and "
             f"{commands.PLAIN_KEYS_VARIABLE}"
         )
     return options
@@ -140,8 +136,7 @@ def _certificate_holder(environment: Mapping[str, str]) -> Identity | None:
     return Identity(location[0], location[1], "consensus") if location[0] and location[1] else None
 
 
-def _parse_acl(option_values: Sequence[str], variable: str | None) -> tuple[KeyPermission, ...] | None:
+def _parse_acl(option_values: Sequence[str], variable: str) -> tuple[KeyPermission, ...]:
     from dwcp_runtime.consensus.decisions import key_permissions
 
-    texts = option_values or (None if variable is None else variable.split())
-    return None if texts is None else tuple(map(key_permissions.parse, texts))
+    return tuple(map(key_permissions.parse, option_values or variable.split()))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from http import HTTPStatus
@@ -117,6 +117,15 @@ class Caller:
                 else f"this lease was not created by {self._subject}"
             )
 
+    def shares_lease(self, lease: int) -> bool:
+        """Return whether the lease may hold the keys of other clients, because it has no owner."""
+        return self.permissions is not None and lease_ids.is_owned_by(lease, self.names) is None
+
+    def require_lease_keys(self, lease: int, keys: Iterable[bytes]) -> None:
+        """Require write access to the keys of a lease that has no owner. The denial names none of them."""
+        if self.shares_lease(lease) and not all(self._may(key, writes=True) for key in keys):
+            raise self._forbidden(f"this lease has keys that {self._subject} is not permitted to change")
+
     def require_read(self, key: bytes) -> None:
         """Require read access to a key, or to all keys with this prefix."""
         self._require("read", key, writes=False)
@@ -141,13 +150,14 @@ class Caller:
     def _subject(self) -> str:
         return "this certificate" if self.account is None else f"the ServiceAccount {self.account}"
 
-    def _require(self, action: str, key: bytes, *, writes: bool) -> None:
-        if self.permissions is None:
-            return
-        if not any(
+    def _may(self, key: bytes, *, writes: bool) -> bool:
+        return self.permissions is None or any(
             key.startswith(permission.prefix) and permission.writes >= writes
             for permission in self.permissions
-        ):
+        )
+
+    def _require(self, action: str, key: bytes, *, writes: bool) -> None:
+        if not self._may(key, writes=writes):
             prefix = key_encoding.encode(key)
             raise self._forbidden(
                 f"{self._subject} is not permitted to {action} {prefix or 'all keys'!r}",
@@ -156,14 +166,15 @@ class Caller:
 
     def _forbidden(self, error: str, *, missing: str | None = None) -> HttpError:
         """Return a denial. `missing` has the fields of the `consensus.rights` entry that would prevent it."""
-        allowed = ", ".join(map(str, self.permissions or ()))
-        if self.account is None:
-            allowed = allowed or "no keys; grant access with the member's --right option"
-        else:
-            allowed = allowed or "no keys"
-            if missing is not None:
-                entry = f"{{name: {self.account.name}, namespace: {self.account.namespace}, {missing}}}"
-                allowed += f"; to grant access, add {entry} to consensus.rights in the fleet file"
+        allowed = ", ".join(map(str, self.permissions or ())) or "no keys"
+        if missing is not None and self.account is not None:
+            entry = f"{{name: {self.account.name}, namespace: {self.account.namespace}, {missing}}}"
+            allowed += f"; to grant access, add {entry} to consensus.rights in the fleet file"
+        elif missing is not None:
+            allowed += (
+                f"; to grant access, add {{name: {self.lease_owner or 'DNS_NAME'}, {missing}}} to "
+                "consensus.rights in the fleet file, or pass --right to members outside Kubernetes"
+            )
         return HttpError(HTTPStatus.FORBIDDEN, error, allowed=allowed, outcome="not done")
 
 
@@ -171,30 +182,26 @@ class Caller:
 class PermissionPolicy:
     """Maps the names in a client certificate, or a ServiceAccount, to its permissions."""
 
-    configured: Collection[KeyPermission] | None = None
-    """Permissions by name, in addition to `API_PERMISSION`. None gives user programs full access."""
+    configured: Collection[KeyPermission] = ()
+    """Permissions by name, in addition to `API_PERMISSION`."""
     members: Callable[[], frozenset[str]]
     """Returns the names that have full access, as the operator does."""
     me: Identity | None = None
-    hosts: Callable[[], frozenset[str]] = frozenset
-    """See `callers.classify_caller`."""
 
     def caller(self, cert_names: frozenset[str]) -> Caller:
         """Return the caller whose certificate has these names."""
-        kind = callers.classify_caller(cert_names, members=self.members(), me=self.me, hosts=self.hosts())
+        kind = callers.classify_caller(cert_names, members=self.members(), me=self.me)
         permissions: list[KeyPermission] | None
-        configured = [permission for permission in self.configured or () if permission.name in cert_names]
+        configured = [permission for permission in self.configured if permission.name in cert_names]
         match kind:
             case CallerKind.MEMBER:
                 permissions = None
             case CallerKind.API:
                 permissions = [API_PERMISSION, *configured]
-            case CallerKind.PLATFORM:
-                permissions = configured
             case CallerKind.ELSEWHERE:
                 permissions = []
             case CallerKind.PROGRAM:
-                permissions = None if self.configured is None else configured
+                permissions = configured
             case _:
                 assert_never(kind)
         return Caller(permissions=permissions, names=cert_names)
@@ -212,7 +219,7 @@ class PermissionPolicy:
             known_as.update(service_dns_names(names.API, names.NAMESPACE))
             if self.me is not None:
                 known_as.add(replace(self.me, role="api").name)
-        permissions += (permission for permission in self.configured or () if permission.name in known_as)
+        permissions += (permission for permission in self.configured if permission.name in known_as)
         return Caller(permissions=permissions, names=frozenset(known_as), account=account)
 
 
@@ -223,7 +230,7 @@ class AccessControl:
     require_certificates: bool = False
     """Whether all routes except the public ones require a client certificate."""
     permissions: PermissionPolicy | None = None
-    """The permissions of each certificate, or None if certificates are not used."""
+    """The permissions of each certificate, or None if the member requires no certificate."""
     names: Collection[str] = ()
     """The member's host names; see `host_header.is_allowed`. Names may be added later."""
     trusts_sidecar: bool = False

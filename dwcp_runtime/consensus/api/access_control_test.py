@@ -16,7 +16,7 @@ def denial_hint(check) -> str:
     with pytest.raises(HttpError) as raised:
         check()
     assert raised.value.status == 403
-    return raised.value.fields["allowed"]
+    return raised.value.fields["allowed"].partition(";")[0]
 
 
 def test_certificate_has_the_permissions_of_its_names():
@@ -40,12 +40,15 @@ def test_certificate_has_the_permissions_of_its_names():
 def test_member_has_full_access_and_unknown_certificate_has_none():
     assert POLICY.caller(frozenset({"member", "x"})) == Caller(names=frozenset({"member", "x"}))
     unknown = POLICY.caller(frozenset({"host"}))
-    assert "--right" in denial_hint(lambda: unknown.require_read(b"api/"))
+    with pytest.raises(HttpError) as raised:
+        unknown.require_read(b"api/")
+    assert "{name: host, prefix: 'api/', may: read}" in raised.value.fields["allowed"]
+    assert "--right" in raised.value.fields["allowed"]
 
 
 def test_regional_api_is_limited_to_its_prefix_without_configured_permissions():
     policy = PermissionPolicy(members=lambda: frozenset({"member"}))
-    assert policy.caller(frozenset({"anybody"})).permissions is None
+    assert policy.caller(frozenset({"anybody"})).permissions == []
     api = policy.caller(frozenset({"novacron-api"}))
     api.require_write(b"api/orders")
     assert denial_hint(lambda: api.require_read(b"vm/42")) == "write api/"

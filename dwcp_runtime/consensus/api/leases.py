@@ -8,6 +8,7 @@ holder lose its keys.
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from functools import partial
 from http import HTTPStatus
 from typing import Annotated, Any, Final
@@ -81,11 +82,17 @@ class LeaseHandlers:
         with self._context.etcd_request():
             entry = await _ask_leader(partial(self._etcd.lease_keys, lease))
         keys = sorted(key_encoding.from_etcd_key(key) for key in entry.keys)
+        self._context.caller(request).require_lease_keys(lease, keys)
         return json_response(_fields(entry, keys=[key_encoding.encode(key) for key in keys]))
 
     async def revoke(self, request: web.Request) -> web.Response:
         """Revokes the lease and immediately deletes its keys."""
         lease, revoked = self._authorized_lease(request), True
+        caller = self._context.caller(request)
+        if caller.shares_lease(lease):
+            with self._context.etcd_request(), suppress(LeaseEndedError):
+                entry = await _ask_leader(partial(self._etcd.lease_keys, lease))
+                caller.require_lease_keys(lease, map(key_encoding.from_etcd_key, entry.keys))
         with self._context.etcd_request(writes=True):
             try:
                 async with abandon_after_leader_change(self._context.term):

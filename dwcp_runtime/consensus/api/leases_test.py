@@ -127,6 +127,21 @@ async def test_key_cannot_be_attached_to_the_lease_of_another_client(client, mon
         assert (await client.request("POST", "/v1/transactions", transaction))[0] == status
 
 
+async def test_lease_without_an_owner_is_open_only_to_writers_of_its_keys(client, monkeypatch):
+    """Such a lease is from a time when the members did not identify their clients."""
+    lease = await grant_lease(client, 60)
+    await client.request("PUT", f"/v1/keys/shop/lock?lease={lease}", b"1")
+    for name, status in (("billing", 403), ("shop", 200)):
+        permission = KeyPermission(name=name, writes=True, prefix=f"{name}/".encode())
+        caller = Caller(permissions=[permission], names=frozenset({name}))
+        monkeypatch.setattr(RequestContext, "caller", lambda *_, caller=caller: caller)
+        for method in ("GET", "DELETE"):
+            found, _, response = await client.request(method, f"/v1/leases/{lease}")
+            assert found == status
+            assert status == 200 or "shop/lock" not in str(response)
+    assert (await client.request("DELETE", f"/v1/leases/{lease}"))[2] == {"ended": False}
+
+
 @pytest.mark.parametrize("query", ["", "?values=1"])
 async def test_listing_marks_the_keys_that_have_a_lease(client, query):
     await client.request("PUT", f"/v1/keys/lock?lease={await grant_lease(client, 60)}", b"1")

@@ -4,13 +4,10 @@ from __future__ import annotations
 
 from enum import Enum, auto
 from functools import lru_cache
-from typing import Final
 
 from charts_py.contract import names
-from charts_py.contract.access.certificates import REDIS_SERVICES, Identity, parse_identities
+from charts_py.contract.access.certificates import Identity, parse_identities
 from dwcp_runtime.consensus.decisions.member_names import matches_any
-
-_REDIS: Final = frozenset(REDIS_SERVICES)
 
 
 class CallerKind(Enum):
@@ -20,25 +17,20 @@ class CallerKind(Enum):
     """
     API = auto()
     """The API server of this region."""
-    PLATFORM = auto()
-    """Another platform component, or an enrolled hypervisor host. These have no reason to use this API."""
     ELSEWHERE = auto()
     """Any client from another region. One CA may sign for several regions."""
     PROGRAM = auto()
-    """A user's application."""
+    """Any other client, such as a user's application. It has only the permissions for its names."""
 
 
 @lru_cache(maxsize=256)
-def classify_caller(
-    certified: frozenset[str], *, members: frozenset[str], me: Identity | None, hosts: frozenset[str]
-) -> CallerKind:
+def classify_caller(certified: frozenset[str], *, members: frozenset[str], me: Identity | None) -> CallerKind:
     """Classify the client whose certificate has the names `certified`.
 
     Args:
         certified: The names in the client's certificate.
         members: The names that identify a member's certificate.
         me: The local member's role and region, or None for a manually started cluster.
-        hosts: The names of enrolled hosts, whose older certificates do not include their role.
     """
     identities = parse_identities(certified)
     if (
@@ -53,6 +45,4 @@ def classify_caller(
         return CallerKind.MEMBER
     if any(identity.role == "api" for identity in identities) or (not identities and names.API in certified):
         return CallerKind.API
-    if identities or not _REDIS.isdisjoint(certified) or not hosts.isdisjoint(certified):
-        return CallerKind.PLATFORM
     return CallerKind.PROGRAM

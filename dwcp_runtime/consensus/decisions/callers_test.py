@@ -16,13 +16,13 @@ MEMBERS = {ME.name}
 KINDS = {
     "api": CallerKind.API,
     "consensus": CallerKind.MEMBER,
-    "dwcp": CallerKind.PLATFORM,
-    "host": CallerKind.PLATFORM,
+    "dwcp": CallerKind.PROGRAM,
+    "host": CallerKind.PROGRAM,
 }
 
 
-def classify(names, *, members=MEMBERS, me=ME, hosts=()):
-    return classify_caller(frozenset(names), members=frozenset(members), me=me, hosts=frozenset(hosts))
+def classify(names, *, members=MEMBERS, me=ME):
+    return classify_caller(frozenset(names), members=frozenset(members), me=me)
 
 
 def requests(region):
@@ -32,14 +32,13 @@ def requests(region):
 @pytest.mark.parametrize("request_", requests(REGION), ids=lambda each: each.secret)
 def test_every_platform_certificate_is_classified_by_its_role(request_):
     roles = [holder.role for holder in certificates.parse_identities(request_.dns_names)]
-    assert classify(request_.dns_names) is (KINDS[roles[0]] if roles else CallerKind.PLATFORM)
-    assert classify(request_.dns_names, me=None, members={"a-0.example"}) is not CallerKind.PROGRAM
+    assert classify(request_.dns_names) is (KINDS[roles[0]] if roles else CallerKind.PROGRAM)
 
 
 @pytest.mark.parametrize("request_", requests(replace(REGION, name="lab-2")), ids=lambda each: each.secret)
 def test_certificates_of_another_region_get_no_access_despite_a_shared_ca(request_):
     for members in (MEMBERS, {ME.name, "novacron-consensus"}):
-        assert classify(request_.dns_names, members=members) in (CallerKind.ELSEWHERE, CallerKind.PLATFORM)
+        assert classify(request_.dns_names, members=members) in (CallerKind.ELSEWHERE, CallerKind.PROGRAM)
 
 
 def test_legacy_certificates_without_a_role_are_classified_by_dns_name():
@@ -50,9 +49,8 @@ def test_legacy_certificates_without_a_role_are_classified_by_dns_name():
     lenient = {*MEMBERS, "novacron-consensus"}
     assert classify(old["novacron-consensus"], members=lenient) is CallerKind.MEMBER
     assert classify(old["novacron-api"]) is CallerKind.API
-    assert classify(old["novacron-redis"], members=lenient) is CallerKind.PLATFORM
-    assert classify({"kvm-1.example"}, hosts={"kvm-1.example"}) is CallerKind.PLATFORM
+    assert classify(old["novacron-redis"], members=lenient) is CallerKind.PROGRAM
 
 
 def test_unknown_certificate_is_classified_as_a_user_program():
-    assert classify({"billing.example", "localhost"}, hosts={"kvm-1.example"}) is CallerKind.PROGRAM
+    assert classify({"billing.example", "localhost"}) is CallerKind.PROGRAM

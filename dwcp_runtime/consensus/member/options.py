@@ -37,12 +37,10 @@ class MemberOptions:
     """The role and region of the member's certificate, if it runs in a region. Only that region's members are
     accepted.
     """
-    hosts: Path | None = None
-    """The file that lists the enrolled hosts, whose certificates are denied access."""
     plain_keys: bool = False
     """With TLS, whether the API also accepts all requests from clients without a certificate."""
-    permissions: tuple[KeyPermission, ...] | None = None
-    """With TLS, the keys that non-member certificates may read and write. None allows all keys."""
+    permissions: tuple[KeyPermission, ...] = ()
+    """With TLS, the keys that non-member certificates may read and write."""
     mesh_rights: bool = False
     """Whether `permissions` also applies to the ServiceAccounts that the pod's Istio sidecar verified."""
     allowed_hosts: tuple[str, ...] = ()

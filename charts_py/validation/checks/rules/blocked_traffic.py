@@ -61,7 +61,7 @@ def api_clients_blocked(view: ClusterView) -> Iterator[Problem]:
     policies = [
         policy
         for identity, policy in view.of_kinds(NETWORK_POLICY)
-        if identity.namespace == names.NAMESPACE and _isolates(policy, pod_labels)
+        if identity.namespace == names.NAMESPACE and isolates(policy, pod_labels)
     ]
     if not policies or any(map(_allows_external_clients, policies)):
         return
@@ -74,7 +74,7 @@ def api_clients_blocked(view: ClusterView) -> Iterator[Problem]:
         yield identity, "spec.type", f"network policies block API clients from outside the cluster. {fix}."
 
 
-def _isolates(policy: Manifest, pod_labels: Mapping[str, str]) -> bool:
+def isolates(policy: Manifest, pod_labels: Mapping[str, str]) -> bool:
     selector = mapping(policy, "spec", "podSelector")
     return selectors.restricts(policy, "Ingress") and selectors.matches(selector, pod_labels)
 
@@ -83,13 +83,18 @@ def _allows_external_clients(policy: Manifest) -> bool:
     for entry in mappings(policy, "spec", "ingress"):
         peers, allowed_ports = mappings(entry, "from"), mappings(entry, "ports")
         is_external = not peers or any("ipBlock" in peer for peer in peers)
-        if is_external and (not allowed_ports or any(map(_includes_api_port, allowed_ports))):
+        if is_external and (
+            not allowed_ports or any(includes_port(each, ports.API_HTTP) for each in allowed_ports)
+        ):
             return True
     return False
 
 
-def _includes_api_port(port: Mapping[str, Any]) -> bool:
-    first = number(port, "port")
+def includes_port(entry: Mapping[str, Any], port: ports.Port) -> bool:
+    """Return whether an entry in the `ports` of a NetworkPolicy's rule covers `port`."""
+    if (text(entry, "protocol") or "TCP") != port.protocol:
+        return False
+    first = number(entry, "port")
     if first is None:
-        return port.get("port") in (None, ports.API_HTTP.name)
-    return first <= ports.API_HTTP.number <= (number(port, "endPort") or first)
+        return entry.get("port") in (None, port.name)
+    return first <= port.number <= (number(entry, "endPort") or first)

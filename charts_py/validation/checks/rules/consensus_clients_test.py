@@ -3,14 +3,14 @@ from dataclasses import replace
 import pytest
 
 from charts_py.contract.access import ports
-from charts_py.contract.access.flows import WORKLOADS
+from charts_py.contract.access.flows import CONSENSUS, WORKLOADS
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
-from charts_py.contract.settings.platform import ServiceMesh
+from charts_py.contract.settings.platform import Issuer, Security, ServiceMesh
 from charts_py.contract.settings.workloads import Consensus, KeyRight
 from charts_py.resources.consensus import consensus
 from charts_py.resources.mesh import mesh
-from charts_py.resources.network import clients
+from charts_py.resources.network import clients, policies
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.rules.consensus_clients import consensus_client_unlisted
 
@@ -25,14 +25,19 @@ WEB = clients.Client(
 )
 
 
-def messages(*rights, enforced=True, workload="consensus", **operation):
+def messages(*rights, source=None, workload="consensus", **operation):
     """Check NovaCron's own objects together with the policies that `allow_from` adds."""
-    region = replace(LAB, consensus=Consensus(rights=rights, rights_in_mesh=enforced))
+    region = replace(LAB, consensus=Consensus(rights=rights))
     workloads = [each for each in WORKLOADS if each.app == f"novacron-{workload}"]
     server = clients.server_of(region, workloads, ports.CONSENSUS_HTTP)
     *_, policy = clients.manifests(region, server, WEB, egress=False)
     policy["spec"]["rules"][0]["to"][0]["operation"].update(operation)
-    objects = [*consensus.manifests(region), *mesh.manifests(region), policy]
+    if source is not None:
+        policy["spec"]["rules"][0]["from"] = [{"source": source}]
+    return check([*consensus.manifests(region), *mesh.manifests(region), policy])
+
+
+def check(objects):
     view = ClusterView([(ObjectId.of(each), each) for each in objects])
     return [message for _, _, message in consensus_client_unlisted.check(view)]
 
@@ -46,7 +51,6 @@ def test_admitted_client_without_an_entry_is_reported_with_the_entry_to_add(righ
 
 def test_client_that_the_members_do_not_deny_is_not_reported():
     assert not messages(KeyRight(name="web", namespace="shop"))
-    assert not messages(enforced=False)
 
 
 def test_only_clients_that_are_admitted_to_keys_need_an_entry():
@@ -55,3 +59,68 @@ def test_only_clients_that_are_admitted_to_keys_need_an_entry():
     assert not messages(paths=["/status"])
     assert not messages(ports=["15020"])
     assert not messages(workload="api")
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        {"namespaces": ["shop"]},
+        {"serviceAccounts": ["shop/web"]},
+        {"principals": ["cluster.local/ns/shop/*"]},
+        {"principals": ["cluster.local/ns/shop/sa/w*"]},
+        {"principals": ["*"]},
+        {},
+    ],
+)
+def test_every_kind_of_source_needs_an_entry_that_it_matches(source):
+    assert len(messages(KeyRight(name="novacron-api"), source=source)) == 1
+    assert not messages(KeyRight(name="web", namespace="shop"), source=source)
+
+
+def without_mesh(*entries, issuer=None, plain_keys=False, peer=None):
+    """Check a client that mounts the Secret `tls`. With `issuer`, the manifests have its Certificate."""
+    region = replace(
+        LAB,
+        service_mesh=ServiceMesh(),
+        security=Security(certificates="cert-manager", issuer=Issuer(name="fleet", kind="ClusterIssuer")),
+        consensus=Consensus(rights=tuple(KeyRight(name=name) for name in entries), plain_keys=plain_keys),
+    )
+    server = clients.server_of(region, [CONSENSUS], ports.CONSENSUS_HTTP)
+    (policy,) = clients.manifests(region, server, WEB, egress=False)
+    if peer is not None:
+        policy["spec"]["ingress"][0]["from"] = [peer]
+    pod = {"containers": [{"name": "web"}], "volumes": [{"name": "tls", "secret": {"secretName": "tls"}}]}
+    metadata = {"name": "web", "namespace": "shop", "labels": WEB.labels}
+    objects = [
+        *consensus.manifests(region),
+        *policies.manifests(region),
+        policy,
+        {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}},
+        {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod},
+    ]
+    if issuer is not None:
+        reference = {"name": issuer, "kind": "ClusterIssuer"}
+        spec = {"secretName": "tls", "dnsNames": ["web.shop"], "issuerRef": reference}
+        objects.append(
+            {"apiVersion": "cert-manager.io/v1", "kind": "Certificate", "metadata": metadata, "spec": spec}
+        )
+    return check(objects)
+
+
+@pytest.mark.parametrize("peer", [None, {"namespaceSelector": {}}])
+def test_client_with_a_certificate_from_the_members_issuer_needs_an_entry_for_its_name(peer):
+    (message,) = without_mesh("other.example", issuer="fleet", peer=peer)
+    assert message.startswith("Pod shop/web may connect")
+    assert "{name: web.shop, prefix: PREFIX, may: write}" in message
+    assert not without_mesh("web.shop", issuer="fleet", peer=peer)
+
+
+@pytest.mark.parametrize("peer", [None, {"ipBlock": {"cidr": "10.0.0.0/8"}}, {"podSelector": {}}])
+@pytest.mark.parametrize("issuer", [None, "public"])
+def test_client_with_an_unknown_certificate_is_reported_unless_an_entry_can_be_its_own(issuer, peer):
+    assert len(without_mesh("novacron-api", issuer=issuer, peer=peer)) == 1
+    assert not without_mesh("other.example", issuer=issuer, peer=peer)
+
+
+def test_plain_keys_need_no_entry():
+    assert not without_mesh(plain_keys=True)

@@ -18,7 +18,7 @@ from charts_py.contract.schema.setting import matches
 from charts_py.contract.settings.cluster_region import ClusterRegion
 from charts_py.contract.settings.crds import NovaCronClusterSpec
 from charts_py.contract.settings.platform import Dashboards, Monitoring, Security, ServiceMesh, Traces
-from charts_py.contract.settings.workloads import Api
+from charts_py.contract.settings.workloads import Api, Consensus
 
 ISTIO: Final = frozenset({"networking.istio.io", "security.istio.io", "telemetry.istio.io"})
 PROMETHEUS: Final = "monitoring.coreos.com"
@@ -52,6 +52,7 @@ def _build_region(environment: str, spec: NovaCronClusterSpec, entry: ClusterReg
         version=spec.version,
         position=position,
         api=_api_settings(entry),
+        consensus=Consensus(rights=spec.consensus.rights if spec.consensus else None),
         dwcp=replace(spec.dwcp, acp=entry.acp or spec.dwcp.acp),
         monitoring=Monitoring(prometheus=spec.monitoring.prometheus),
         dashboards=Dashboards() if spec.monitoring.grafana else None,

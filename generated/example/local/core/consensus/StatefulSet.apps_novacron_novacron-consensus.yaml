@@ -85,6 +85,8 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
+        - name: NOVACRON_KEY_RIGHTS
+          value: ""
         ports:
         - name: http
           containerPort: 9090

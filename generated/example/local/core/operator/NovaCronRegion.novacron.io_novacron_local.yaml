@@ -91,7 +91,7 @@ spec:
     prometheus: false
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 3a18a875a28f85cba403fd298aa9ecea
+      novacron.io/consensus-checksum: 292607dbfd47a89b82969b1103cec0a5
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0

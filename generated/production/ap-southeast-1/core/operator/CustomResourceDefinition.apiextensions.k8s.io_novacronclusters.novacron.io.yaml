@@ -342,6 +342,42 @@ spec:
                     default: false
                 default:
                   enabled: false
+              consensus:
+                type: object
+                description: Access of your clients to etcd in all regions.
+                properties:
+                  rights:
+                    type: array
+                    maxItems: 100
+                    items:
+                      type: object
+                      description: Grants a client access to a range of etcd keys.
+                      required:
+                      - name
+                      properties:
+                        name:
+                          type: string
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          maxLength: 253
+                          description: DNS name in the certificate of the client that gets access or, with `namespace`, the name of its ServiceAccount.
+                        namespace:
+                          type: string
+                          pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
+                          description: Namespace of the ServiceAccount that gets access through the service mesh.
+                        prefix:
+                          type: string
+                          pattern: ^([^%\s]|%[0-9A-Fa-f]{2})*$
+                          maxLength: 1024
+                          description: Percent-encoded prefix of the keys that the client can access.
+                          default: ""
+                        may:
+                          type: string
+                          enum:
+                          - read
+                          - write
+                          description: 'Access level: `read` is read-only, and `write` allows both reading and writing.'
+                          default: read
+                    description: The etcd keys that each of your clients can use, by client certificate or ServiceAccount. The members, the operator and the regional API need no entry.
               security:
                 type: object
                 description: Source of the TLS certificates. Regions that exchange data need cert-manager issuers that chain to the same CA.

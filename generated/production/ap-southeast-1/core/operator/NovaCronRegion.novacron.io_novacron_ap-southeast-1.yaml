@@ -40,14 +40,10 @@ spec:
     storeLimit: 2Gi
     plainKeys: false
     rights:
-    - name: novacron-api
-      prefix: api/
-      may: write
     - name: web
       namespace: shop
       prefix: shop/
       may: write
-    rightsInMesh: true
   agent:
     resources:
       requests:
@@ -110,7 +106,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 365dd675040b59959168bf7ec8a5caa9
+      novacron.io/consensus-checksum: 75a30926eb838e511d86bd73669cb4bf
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0

@@ -40,14 +40,10 @@ spec:
     storeLimit: 2Gi
     plainKeys: false
     rights:
-    - name: novacron-api
-      prefix: api/
-      may: write
     - name: web
       namespace: shop
       prefix: shop/
       may: write
-    rightsInMesh: true
   agent:
     resources:
       requests:
@@ -111,7 +107,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 3209d0d78f7604caf9747b6540065172
+      novacron.io/consensus-checksum: 5f90cc68fd61cd56d593259827ca5ebd
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0

@@ -112,7 +112,7 @@ spec:
         - name: OTEL_RESOURCE_ATTRIBUTES
           value: deployment.environment.name=production,cloud.region=us-east-1
         - name: NOVACRON_KEY_RIGHTS
-          value: novacron-api:write:api/ shop/web:write:shop/
+          value: shop/web:write:shop/
         ports:
         - name: http
           containerPort: 9090

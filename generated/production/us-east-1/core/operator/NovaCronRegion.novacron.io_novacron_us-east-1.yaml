@@ -41,14 +41,10 @@ spec:
     storeLimit: 2Gi
     plainKeys: false
     rights:
-    - name: novacron-api
-      prefix: api/
-      may: write
     - name: web
       namespace: shop
       prefix: shop/
       may: write
-    rightsInMesh: true
   agent:
     resources:
       requests:
@@ -111,7 +107,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: dc4e5b4efd41ca9b9c14c82ef75c07a2
+      novacron.io/consensus-checksum: f6c3b88d3a7352f260a1822746d69e9a
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0

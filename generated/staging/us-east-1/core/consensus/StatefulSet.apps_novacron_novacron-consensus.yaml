@@ -89,6 +89,7 @@ spec:
         imagePullPolicy: IfNotPresent
         args:
         - consensus
+        - --mesh-rights
         env:
         - name: NOVACRON_ENVIRONMENT
           value: staging
@@ -104,8 +105,8 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.namespace
-        - name: NOVACRON_PLAIN_KEYS
-          value: "true"
+        - name: NOVACRON_KEY_RIGHTS
+          value: ""
         ports:
         - name: http
           containerPort: 9090

@@ -310,10 +310,10 @@ spec:
                           - write
                           description: 'Access level: `read` is read-only, and `write` allows both reading and writing.'
                           default: read
-                    description: Access control list for etcd keys, by client certificate or ServiceAccount. If it is set, clients that it does not list are denied. The members and the operator always have full access.
+                    description: The etcd keys that each of your clients can use, by client certificate or ServiceAccount. The members, the operator and the regional API need no entry.
                   rightsInMesh:
                     type: boolean
-                    description: Whether `rights` also applies in a service mesh, where it identifies each client by its ServiceAccount. List your clients before you turn it on.
+                    description: Not a setting. It lets a region roll back to the manifests of NovaCron 3.7, which contain it.
                 x-kubernetes-validations:
                 - rule: '!has(self.rights) || !has(self.plainKeys) || !self.plainKeys'
                   message: 'rights has no effect with plainKeys, which gives every client full access: set only one of the two'

@@ -101,7 +101,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 1233d3b6bc09595f5dd09c00fc544b61
+      novacron.io/consensus-checksum: f8688d5e4168421e8804bdce50d34f08
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0
