@@ -44,7 +44,7 @@ defaults:
                 requests: {cpu: 500m, memory: 2Gi}
               storageSpec:
                 volumeClaimTemplate:
-                  spec:  # It uses the default StorageClass, which PostgreSQL and Redis need too.
+                  spec:  # It uses the default StorageClass, which Redis needs too.
                     accessModes: [ReadWriteOnce]
                     resources:
                       requests: {storage: 100Gi}

@@ -140,6 +140,8 @@ PRIORITY_CRITICAL: Final = "novacron-critical"
 PRIORITY_SERVING: Final = "novacron-serving"
 CONSENSUS_STORAGE_CLASS: Final = "novacron-consensus"
 STORE_STORAGE_CLASS: Final = "novacron-store"
+POSTGRESQL_STORAGE_CLASS: Final = "novacron-postgresql"
+STORAGE_CLASSES: Final = (CONSENSUS_STORAGE_CLASS, STORE_STORAGE_CLASS, POSTGRESQL_STORAGE_CLASS)
 """The StorageClass of all NovaCron volumes that outlive their pods, including the replica store's."""
 SNAPSHOT_CLASS: Final = "novacron-snapshots"
 

@@ -370,7 +370,11 @@ class RiskRule(Enum):
         "A new or changed Helm value has no effect, or a chart no longer reads an existing one.",
     )
     VMS_UNPROTECTED = "vms-unprotected", DANGER, "VMs are no longer replicated to another region."
-    VOLUME_ADDED = "volume-added", WARNING, "Prometheus gets more pods, and each one needs its own volume."
+    VOLUME_ADDED = (
+        "volume-added",
+        WARNING,
+        "Prometheus or PostgreSQL gets more pods, and each one needs its own volume.",
+    )
     VOLUME_REPLACED = "volume-replaced", DANGER, "Pods stop using a persistent volume."
     VOLUME_SMALLER = "volume-smaller", DANGER, "The requested size of a volume is reduced."
     VOLUMES_DELETED_LATER = (
@@ -380,6 +384,11 @@ class RiskRule(Enum):
     )
     WEAKER_POD_SECURITY = "weaker-pod-security", DANGER, "A namespace enforces a weaker Pod Security level."
     WORKLOAD_REMOVED = "workload-removed", WARNING, "A workload is deleted, and its pods stop."
+    ZONE_LOSS_BLOCKS_WRITES = (
+        "zone-loss-blocks-writes",
+        WARNING,
+        "PostgreSQL would stop accepting writes if one of three zones failed.",
+    )
 
     def __init__(self, id: str, severity: Severity, doc: str) -> None:
         self.id = id

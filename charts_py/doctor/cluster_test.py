@@ -69,9 +69,9 @@ def outcome(row):
 def test_totals_include_the_pods_and_volumes_that_operators_create():
     region = lab(postgresql=Postgresql(), redis=Redis())
     total, *problems = place([*postgresql.manifests(region), *redis.manifests(region)], {})
-    # Four servers with 8 CPUs, two poolers with 0.25, and six Redis pods with 1.02.
-    assert total.found.startswith("38.62 CPUs, 124.6Gi of memory, 406Gi of volumes")
-    assert problems[0].advice.endswith("`postgresql: {resources: {requests: {cpu: 125m, memory: 661Mi}}}`")
+    # Five servers with 8 CPUs, two poolers with 0.25, and six Redis pods with 1.02.
+    assert total.found.startswith("46.62 CPUs, 140.6Gi of memory, 506Gi of volumes")
+    assert problems[0].advice.endswith("`postgresql: {resources: {requests: {cpu: 100m, memory: 529Mi}}}`")
 
 
 @pytest.mark.parametrize("strategy", ["rolling", "canary"])

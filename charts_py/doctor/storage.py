@@ -91,7 +91,7 @@ class _Storage:
                 found = f"StorageClass {class_name} does not exist"
             return results.failed(name, found, self._class_advice(claim))
 
-        is_generated = class_name in (names.CONSENSUS_STORAGE_CLASS, names.STORE_STORAGE_CLASS)
+        is_generated = class_name in names.STORAGE_CLASSES
         if driver := self._missing_driver(class_name):
             advice = f"install that driver, or {self._class_advice(claim)}"
             if is_generated and cluster_traits.is_eks_auto_mode(self._responses):

@@ -14,6 +14,7 @@ from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.schema.quantity import canonical
+from charts_py.contract.settings.databases import Postgresql
 from charts_py.contract.settings.workloads import Volume
 from charts_py.contract.third_party import WITHOUT_MUTATING_POLICIES
 from charts_py.resources import pods
@@ -24,7 +25,13 @@ VELERO_SNAPSHOT_CLASS: Final = "velero.io/csi-volumesnapshot-class"
 """The label by which Velero finds the VolumeSnapshotClass of a driver."""
 
 _STORAGE_CLASSES: Final = {"ext4": names.CONSENSUS_STORAGE_CLASS, "xfs": names.STORE_STORAGE_CLASS}
-"""NovaCron's StorageClasses by file system. Only xfs lets files share blocks (reflinks)."""
+"""The classes of NovaCron's StatefulSets by file system. Only xfs lets files share blocks (reflinks)."""
+
+_APP_BY_CLASS: Final = {
+    names.CONSENSUS_STORAGE_CLASS: names.CONSENSUS,
+    names.STORE_STORAGE_CLASS: names.DWCP_STORE,
+    names.POSTGRESQL_STORAGE_CLASS: names.POSTGRESQL,
+}
 
 
 def manifests(region: Region) -> list[Manifest]:
@@ -35,6 +42,8 @@ def manifests(region: Region) -> list[Manifest]:
     classes = [
         _storage_class(region, name, fs_type) for fs_type, name in _STORAGE_CLASSES.items() if name in used
     ]
+    if region.postgresql and postgresql_class(region, region.postgresql) == names.POSTGRESQL_STORAGE_CLASS:
+        classes.append(_storage_class(region, names.POSTGRESQL_STORAGE_CLASS, "ext4"))
     return [*classes, *([_snapshot_class(csi_driver(region))] if region.backup.enabled else [])]
 
 
@@ -56,6 +65,20 @@ def storage_class(region: Region, volume: Volume, file_system: str) -> str | Non
     if volume.storage_class is not None or not region.cloud.csi_driver:
         return volume.storage_class
     return _STORAGE_CLASSES[file_system]
+
+
+def postgresql_class(region: Region, settings: Postgresql) -> str | None:
+    """Return the StorageClass of new PostgreSQL volumes, or None for the cluster's default."""
+    generated = names.POSTGRESQL_STORAGE_CLASS if region.cloud.csi_driver else None
+    return settings.volume.storage_class or generated
+
+
+def has_volume_without_class(region: Region) -> bool:
+    """Return whether the fleet file leaves a volume to NovaCron's StorageClasses, which only clouds have."""
+    class_names = [volume.storage_class for volume, _ in _volumes(region)]
+    if region.postgresql is not None:
+        class_names.append(region.postgresql.volume.storage_class)
+    return None in class_names
 
 
 def csi_driver(region: Region) -> str:
@@ -82,7 +105,7 @@ def _storage_class(region: Region, name: str, file_system: str) -> Manifest:
         "storage.k8s.io/v1",
         "StorageClass",
         name,
-        app=names.CONSENSUS if name == names.CONSENSUS_STORAGE_CLASS else names.DWCP_STORE,
+        app=_APP_BY_CLASS[name],
         component="storage",
         provisioner=csi_driver(region),
         parameters={**_disk_parameters(region), "csi.storage.k8s.io/fstype": file_system},

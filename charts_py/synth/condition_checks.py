@@ -10,6 +10,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.schema.setting import Condition, to_plain_data
 from charts_py.contract.settings import conditions
 from charts_py.contract.settings.environment import Environment
+from charts_py.resources.volumes import has_volume_without_class
 
 
 class Use(NamedTuple):
@@ -70,12 +71,6 @@ def _has_restricting_receiver(use: Use) -> bool:
         and _restricts_senders(other)
         for other in use.environment.regions
     )
-
-
-def _has_own_storage_class(use: Use) -> bool:
-    region = use.region
-    volumes = [region.consensus.volume, *([region.store.volume] if region.dwcp.enabled else [])]
-    return any(volume.storage_class is None for volume in volumes)
 
 
 def _configures_add_on(use: Use) -> bool:
@@ -146,7 +141,7 @@ CHECKS: Final[Mapping[Condition, Callable[[Use], object]]] = {
         [host.group for host in use.region.store.hosts].count(use.value) > 1
         or any(quota.group == use.value for quota in use.region.store.quotas or ())
     ),
-    conditions.OWN_STORAGE_CLASS: _has_own_storage_class,
+    conditions.OWN_STORAGE_CLASS: lambda use: has_volume_without_class(use.region),
     conditions.OWN_STORE_CLASS: lambda use: use.region.store.volume.storage_class is None,
     conditions.MANAGED: _is_managed,
     conditions.autoscaler("cluster-autoscaler"): _has_autoscaler("cluster-autoscaler"),

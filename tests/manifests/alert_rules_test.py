@@ -580,6 +580,7 @@ CASES = {
     "NovaCronPostgresqlWritesBlocked": (
         fires("the primary is gone, and its replicas wait", streaming("3x10", "0x40", "0x40", "0x40")),
         fires("all replicas are gone", streaming("3x10 0x30")),
+        fires("one replica is left, and two must confirm", streaming("4x10 1x30")),
         does_not_fire("another server takes over", streaming("3x28", "0x29 2x11", "0x40", "0x40")),
     ),
     "NovaCronPostgresqlReplicaLag": (

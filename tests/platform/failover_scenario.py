@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from charts_py.contract import names
+from charts_py.contract.settings.databases import Postgresql
 from tests.harness.kubectl import Kubectl
-from tests.harness.report import CheckError, Report
+from tests.harness.report import CheckError, Report, check_equal
 from tests.platform import database
 from tests.platform.database import Client, Writes
 from tests.platform.platform import Platform, wait_for, wait_for_pods
@@ -22,13 +24,23 @@ def run_switchover(platform: Platform, report: Report) -> None:
 
 
 def run_zone_loss(platform: Platform, report: Report) -> None:
+    with platform.fleet.edit() as settings:
+        replicas = settings["defaults"]["postgresql"].pop("replicas")
+    grown = "PostgreSQL grows to its default size, and the primary shares its zone with a replica"
+    report.step(grown, lambda: _grow_to_default_size(platform))
+
     lost = "the zone of the primary, the operator's leader and the plugin is lost, but no confirmed row"
-    report.step(lost, lambda: _lose_zone(platform, report))
+    report.step(lost, lambda: _lose_zone(platform, report), needs=grown)
     report.step(
         "the zone returns, and the former primary becomes a replica with the same rows",
         lambda: _check_replicas_agree(platform.kubectl),
         needs=lost,
     )
+
+    # The later scenarios run two regions, which do not fit on one computer at the default size.
+    with platform.fleet.edit() as settings:
+        settings["defaults"]["postgresql"]["replicas"] = replicas
+    report.step("PostgreSQL shrinks again", lambda: _resize(platform, 1 + replicas))
 
 
 @contextmanager
@@ -53,6 +65,28 @@ def _switch_over(kubectl: Kubectl, report: Report) -> None:
         database.wait_until_healthy(kubectl)
     writes.check_none_lost(client)
     _log(report, "switchover time", writes)
+
+
+def _resize(platform: Platform, instances: int) -> None:
+    kubectl = platform.kubectl
+    platform.wait_until_synced(platform.fleet.synth_and_push(f"Run {instances} PostgreSQL instances"))
+    wait_for(f"PostgreSQL has {instances} pods", lambda: len(database.instances(kubectl)) == instances)
+    database.wait_until_healthy(kubectl)
+
+
+def _grow_to_default_size(platform: Platform) -> None:
+    """Also move the primary to one of the fullest zones, which is the worst case. Each node is a zone."""
+    kubectl = platform.kubectl
+    _resize(platform, 1 + Postgresql().replicas)
+    per_node = Counter(pod["spec"]["nodeName"] for pod in database.instances(kubectl))
+    check_equal("the instances per zone", [1, 2, 2], sorted(per_node.values()))
+
+    old_primary, node = database.primary(kubectl), database.primary_node(kubectl)
+    if per_node[node] == 1:
+        with cordoned(kubectl, [node]):
+            wait_for("a replica is promoted", lambda: database.primary(kubectl) != old_primary)
+        database.wait_until_healthy(kubectl)
+    check_equal("the instances in the primary's zone", 2, per_node[database.primary_node(kubectl)])
 
 
 def _lose_zone(platform: Platform, report: Report) -> None:

@@ -208,6 +208,9 @@ spec:
   - group: storage.k8s.io
     kind: StorageClass
     name: novacron-consensus
+  - group: storage.k8s.io
+    kind: StorageClass
+    name: novacron-postgresql
   namespaceResourceWhitelist:
   - group: ""
     kind: ConfigMap

@@ -108,7 +108,7 @@ SHARED_GROUP: Final = Condition(
 )
 
 OWN_STORAGE_CLASS: Final = Condition(
-    text="etcd or the replica store uses NovaCron's StorageClass",
+    text="etcd, the replica store or PostgreSQL uses NovaCron's StorageClass",
     fix="Remove storageClass from consensus.volume or store.volume before the first deployment",
 )
 OWN_STORE_CLASS: Final = Condition(

@@ -22,8 +22,8 @@ class DatabaseVolume:
         "Requested size of each PostgreSQL instance's volume.", default="100Gi", pattern=QUANTITY
     )
     storage_class: str | None = optional(
-        "Name of an existing StorageClass for the PostgreSQL volumes.",
-        "the cluster's default",
+        "Name of an existing StorageClass for new PostgreSQL volumes.",
+        "NovaCron's class on a cloud provider, otherwise the cluster's default",
         pattern=DNS_NAME,
     )
 
@@ -54,8 +54,9 @@ class Postgresql:
     )
     replicas: int = setting(
         "Number of replicas in addition to the primary. Replication is synchronous: enough replicas confirm "
-        "each commit that it survives the loss of a zone.",
-        default=3,
+        "each commit that it survives the loss of a zone. With 3, and only then, the loss of one of three "
+        "zones can block writes.",
+        default=4,
         minimum=2,
         maximum=9,
     )

@@ -14,11 +14,13 @@ from charts_py.contract.access import http_paths
 from charts_py.contract.processes import metrics
 from charts_py.contract.region import Region
 from charts_py.contract.settings.backup_schedules import BackupSchedules
+from charts_py.contract.settings.databases import Postgresql
 from charts_py.resources.backup.plans import region_plans, resolve_plans
 from charts_py.resources.monitoring import add_on_targets, gateway_metrics, service_levels, triage_command
 from charts_py.resources.monitoring.alert import Alert
 from charts_py.resources.monitoring.backup_alerts import schedule_alerts
 from charts_py.resources.monitoring.promql import IN_PLATFORM, quantile, rate, select, series
+from charts_py.resources.postgresql.postgresql import synchronous_replication
 
 _rate: Final = partial(rate, window="5m")
 _quantile: Final = partial(quantile, window="5m")
@@ -102,6 +104,22 @@ def _increased(counter: str) -> str:
     """
     new_series = f"{counter} unless count_over_time({counter}[15m] offset 1h)"
     return f"sum(increase({counter}[1h])) > 0 or sum({new_series}) > 0"
+
+
+def _postgresql_writes_blocked(settings: Postgresql) -> Alert:
+    needed = synchronous_replication(1 + settings.replicas)["number"]
+    return Alert(
+        name="NovaCronPostgresqlWritesBlocked",
+        app=names.POSTGRESQL,
+        severity="critical",
+        # Only a primary has replicas. In a standby region, the server that reads the archive has them.
+        expression=f"absent({select('cnpg_pg_replication_streaming_replicas', _POSTGRESQL)} >= {needed})",
+        for_duration="2m",
+        summary="PostgreSQL writes are blocked",
+        description="PostgreSQL has no primary, or too few replicas are connected to confirm a commit. "
+        "Writes fail or wait.",
+        triage_args=triage_command.get_objects("cluster.postgresql.cnpg.io,pods,pvc", names.POSTGRESQL),
+    )
 
 
 def _no_pod_up(app: str) -> str:
@@ -518,20 +536,7 @@ ALERTS: Final = (
         "spare CPU.",
         triage_args="top pods -n $NAMESPACE --containers --sort-by=cpu",
     ),
-    Alert(
-        name="NovaCronPostgresqlWritesBlocked",
-        app=names.POSTGRESQL,
-        severity="critical",
-        # Only a primary has replicas, and it needs one of them to commit. In a replica region, the server
-        # that reads the archive has the replicas.
-        expression=f"absent({select('cnpg_pg_replication_streaming_replicas', _POSTGRESQL)} > 0)",
-        for_duration="2m",
-        summary="PostgreSQL writes are blocked or not replicated",
-        description="PostgreSQL has no primary, or no replica is connected to the primary. Without a "
-        "primary, all writes fail. Without a replica, writes are blocked or no longer replicated, depending "
-        "on postgresql.replicas.",
-        triage_args=triage_command.get_objects("cluster.postgresql.cnpg.io,pods,pvc", names.POSTGRESQL),
-    ),
+    _postgresql_writes_blocked(Postgresql()),
     Alert(
         name="NovaCronPostgresqlReplicaLag",
         app=names.POSTGRESQL,
@@ -659,5 +664,8 @@ ALERTS: Final = (
 
 def region_alerts(region: Region) -> list[Alert]:
     """Return every alert, with the thresholds of the region's settings."""
-    adjusted = {alert.name: alert for alert in schedule_alerts(region_plans(region))}
+    own = [*schedule_alerts(region_plans(region))]
+    if region.postgresql is not None:
+        own.append(_postgresql_writes_blocked(region.postgresql))
+    adjusted = {alert.name: alert for alert in own}
     return [adjusted.get(alert.name, alert) for alert in ALERTS]

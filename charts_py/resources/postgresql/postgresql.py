@@ -6,6 +6,7 @@ the Secret `novacron-postgresql-app`, which CloudNativePG creates.
 
 from __future__ import annotations
 
+import math
 from typing import Any, Final
 
 from charts_py.contract import labels, names, third_party
@@ -17,7 +18,7 @@ from charts_py.contract.region import Region, local_archive
 from charts_py.contract.schema.quantity import parse
 from charts_py.contract.settings.compute import Resources, compute
 from charts_py.contract.settings.databases import Postgresql
-from charts_py.resources import pods
+from charts_py.resources import pods, volumes
 from charts_py.resources.mesh import sidecar
 from charts_py.resources.network import policies as network_policies
 from charts_py.resources.nodes import lost_node
@@ -107,22 +108,29 @@ def parameters(settings: Postgresql) -> dict[str, str]:
     return {name: value for name, value in derived.items() if name not in overridden} | dict(configured)
 
 
-def synchronous_replication(servers: int, zones: int = ZONES) -> dict[str, Any]:
-    """Return the settings for how many replicas must confirm a commit. `zones` must be at least 2.
+def synchronous_replication(servers: int) -> dict[str, Any]:
+    """Return the settings for how many replicas must confirm a commit.
 
-    CloudNativePG never promotes a replica that could lack a commit: the number of reachable replicas plus the
-    number that confirm each commit must exceed the total number of replicas. To survive the loss of the
-    fullest zone, as many replicas must confirm as that zone has servers. If fewer would then remain to
-    confirm new commits, durability is only `preferred`.
+    As many replicas confirm as the fullest zone has servers, so each commit reaches two zones. That is also
+    the lowest number with which CloudNativePG fails over after the loss of that zone: the reachable replicas
+    plus those that confirm each commit must exceed the total number of replicas.
     """
-    fullest = -(-servers // zones)
-    remaining = servers - fullest - 1
     return {
         "method": "any",
-        "number": fullest,
-        "dataDurability": "required" if remaining >= fullest else "preferred",
+        "number": _servers_in_fullest_zone(servers),
+        # With `preferred`, the primary would confirm commits alone when its replicas are gone.
+        "dataDurability": "required",
         "failoverQuorum": True,
     }
+
+
+def replicas_after_zone_loss(servers: int) -> int:
+    """Return how many replicas remain to confirm commits if the fullest zone fails."""
+    return servers - _servers_in_fullest_zone(servers) - 1
+
+
+def _servers_in_fullest_zone(servers: int) -> int:
+    return math.ceil(servers / ZONES)
 
 
 def pooler_parameters(settings: Postgresql) -> dict[str, str]:
@@ -147,7 +155,7 @@ def _format_size(amount: int) -> str:
 def _cluster(region: Region, settings: Postgresql) -> Manifest:
     source = postgresql_archive.bootstrap_source(region)
     pooler, namespace = names.POSTGRESQL_POOLER, names.NAMESPACE
-    storage = {"size": settings.volume.size, "storageClass": settings.volume.storage_class}
+    storage = {"size": settings.volume.size, "storageClass": volumes.postgresql_class(region, settings)}
     spec: dict[str, Any] = {
         "instances": 1 + settings.replicas,
         "imageName": region.images.of_others(settings.image),

@@ -1,11 +1,18 @@
+import itertools
+import json
 from dataclasses import replace
 from typing import Any
 
 import pytest
 
+from charts_py.contract import names
 from charts_py.contract.region import Region
-from charts_py.contract.settings.databases import Archive, Postgresql
+from charts_py.contract.settings.databases import Archive, DatabaseVolume, Postgresql
 from charts_py.contract.settings.platform import Backup, Bucket
+from charts_py.fleet.check import check_document
+from charts_py.fleet.yaml_reader import read_yaml
+from charts_py.resources import volumes
+from charts_py.resources.monitoring.alerts import region_alerts
 from charts_py.resources.postgresql import archive as postgresql_archive
 from charts_py.resources.postgresql import postgresql
 from tests.lab import lab
@@ -39,39 +46,74 @@ def test_archive_does_not_expire_during_a_recovery():
     assert specs(ARCHIVED)[store].keys() - specs(recovering)[store].keys() == {"retentionPolicy"}
 
 
-@pytest.mark.parametrize(
-    ("servers", "zones", "number", "durability"),
-    [
-        (3, 3, 1, "required"),
-        (4, 3, 2, "preferred"),
-        (5, 3, 2, "required"),
-        (6, 3, 2, "required"),
-        (7, 3, 3, "required"),
-        (10, 3, 4, "required"),
-        (3, 2, 2, "preferred"),
-        (4, 2, 2, "preferred"),
-        (4, 4, 1, "required"),
-    ],
-)
-def test_synchronous_replica_count_equals_the_servers_in_the_fullest_zone(
-    servers: int, zones: int, number: int, durability: str
-) -> None:
-    settings = postgresql.synchronous_replication(servers, zones)
-    assert (settings["number"], settings["dataDurability"]) == (number, durability)
+def sized(replicas: int) -> Region:
+    return replace(LAB, postgresql=Postgresql(replicas=replicas))
 
 
-@pytest.mark.parametrize("zones", [2, 3, 4, 5])
-@pytest.mark.parametrize("servers", range(3, 11))
-def test_failover_succeeds_and_writes_continue_after_losing_any_zone(servers: int, zones: int) -> None:
-    """Check CloudNativePG's rule R + W > N, for reachable (R), confirming (W) and total (N) replicas."""
-    settings = postgresql.synchronous_replication(servers, zones)
-    for zone in range(zones):
-        lost = len(range(zone, servers, zones))
-        reachable, confirm, replicas = servers - lost, settings["number"], servers - 1
-        if lost:
-            assert reachable + confirm > replicas
-        # One of the remaining servers is the primary.
-        assert reachable - 1 >= confirm or settings["dataDurability"] == "preferred"
+def placements(instances: int) -> list[tuple[int, ...]]:
+    """Return each assignment of instances to three zones that the spread constraint allows."""
+    (spread,) = cluster(ARCHIVED)["topologySpreadConstraints"]
+    assert spread["whenUnsatisfiable"] == "DoNotSchedule"
+    counts = itertools.product(range(instances + 1), repeat=3)
+    return [each for each in counts if sum(each) == instances and max(each) - min(each) <= spread["maxSkew"]]
+
+
+@pytest.mark.parametrize("replicas", range(12))
+def test_every_allowed_size_keeps_its_commits_after_the_loss_of_any_zone(replicas: int) -> None:
+    regions = [{"name": "one", "postgresql": {"replicas": replicas}}]
+    fleet = json.dumps({"environment": "lab", "version": "3.7.0", "regions": regions})
+    checked = check_document(read_yaml(fleet.encode(), "lab.yaml"), "lab")
+    if not 2 <= replicas <= 9:
+        assert isinstance(checked, tuple)
+        assert [problem.path[-1] for problem in checked] == ["replicas"]
+        return
+
+    assert not isinstance(checked, tuple)
+    spec = cluster(checked.environment.regions[0])
+    instances, settings = spec["instances"], spec["postgresql"]["synchronous"]
+    confirming = settings["number"]
+    assert (settings["dataDurability"], settings["failoverQuorum"]) == ("required", True)
+    assert 1 <= confirming < instances, "CloudNativePG's webhook requires this"
+
+    remaining_replicas = set()
+    for lost in itertools.chain.from_iterable(placements(instances)):
+        assert 1 + confirming > lost, "no zone has all copies of a commit"
+        # CloudNativePG's rule R + W > N, for reachable (R), confirming (W) and total (N) replicas.
+        assert (instances - lost) + confirming > replicas
+        remaining_replicas.add(instances - lost - 1)
+    assert min(remaining_replicas) == postgresql.replicas_after_zone_loss(instances)
+    assert (min(remaining_replicas) >= confirming) == (replicas != 3), "only this size blocks writes"
+
+
+def test_default_size_survives_a_zone_and_has_no_fewer_instances_than_in_3_7() -> None:
+    spec = cluster(LAB)
+    assert spec["instances"] >= 4
+    assert (
+        postgresql.replicas_after_zone_loss(spec["instances"]) >= spec["postgresql"]["synchronous"]["number"]
+    )
+
+
+@pytest.mark.parametrize(("replicas", "needed"), [(2, 1), (3, 2), (4, 2), (9, 4)])
+def test_alert_fires_below_the_number_of_confirming_replicas(replicas: int, needed: int) -> None:
+    (alert,) = (each for each in region_alerts(sized(replicas)) if each.name.endswith("WritesBlocked"))
+    assert alert.expression.endswith(f" >= {needed})")
+
+
+@pytest.mark.parametrize("provider", ["aws", "gcp", "azure"])
+def test_volumes_on_a_cloud_are_retained_and_encrypted_as_those_of_etcd(provider: str) -> None:
+    region = replace(LAB, provider=provider)
+    classes = {each.pop("metadata")["name"]: each for each in map(dict, volumes.manifests(region))}
+    own = classes[cluster(region)["storage"]["storageClass"]]
+    assert own["reclaimPolicy"] == "Retain"
+    assert own == classes[names.CONSENSUS_STORAGE_CLASS]
+
+
+def test_named_class_or_a_cluster_without_a_provider_gets_no_generated_class() -> None:
+    named = replace(ARCHIVED, postgresql=Postgresql(volume=DatabaseVolume(storage_class="own")))
+    assert cluster(named)["storage"]["storageClass"] == "own"
+    assert "storageClass" not in cluster(LAB)["storage"]
+    for region in (named, LAB):
+        assert names.POSTGRESQL_STORAGE_CLASS not in str(volumes.manifests(region))
 
 
 def test_isolated_primary_ends_its_sessions_before_its_node_is_marked_unreachable() -> None:

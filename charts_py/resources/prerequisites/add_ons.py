@@ -23,7 +23,7 @@ from charts_py.resources.nodes import nodes
 from charts_py.resources.postgresql import archive as postgresql_archive
 from charts_py.resources.prerequisites import helm
 from charts_py.resources.prerequisites.helm import Chart
-from charts_py.resources.volumes import csi_driver
+from charts_py.resources.volumes import csi_driver, has_volume_without_class
 
 YOU: Final = "you"
 PROVIDER: Final = "your cloud provider or you"
@@ -81,8 +81,7 @@ def _apis(version: str) -> Callable[[Region], tuple[str, ...]]:
 
 def _needs_csi_driver(region: Region) -> bool:
     """Return whether any volume uses the StorageClass that NovaCron generates for the cloud provider."""
-    volumes = (region.consensus.volume, *([region.store.volume] if region.dwcp.enabled else []))
-    return bool(region.cloud.csi_driver) and any(volume.storage_class is None for volume in volumes)
+    return bool(region.cloud.csi_driver) and has_volume_without_class(region)
 
 
 def _needs_cert_manager(region: Region) -> bool:
@@ -132,8 +131,8 @@ ADD_ONS: Final = (
         owner=PROVIDER,
         install="on EKS, the aws-ebs-csi-driver add-on with its IAM role and "
         "defaultStorageClass.enabled=true",
-        if_missing="Without it, etcd and the replica store get no volumes and do not start. PostgreSQL and "
-        "Redis also need a default StorageClass.",
+        if_missing="Without it, etcd, the replica store and PostgreSQL get no volumes and do not start. "
+        "Redis also needs a default StorageClass.",
         paths=lambda region: (f"/apis/storage.k8s.io/v1/csidrivers/{csi_driver(region)}",),
     ),
     AddOn(

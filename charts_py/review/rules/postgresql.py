@@ -1,4 +1,4 @@
-"""Risks of changing the major version of a CloudNativePG Cluster."""
+"""Risks of changing the size or the major version of a CloudNativePG Cluster."""
 
 from __future__ import annotations
 
@@ -6,16 +6,47 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from charts_py.contract.accessors import text, value_at
+from charts_py.contract.accessors import integer, mapping, text, value_at
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule
+from charts_py.resources.postgresql.postgresql import replicas_after_zone_loss
 from charts_py.review.model import POSTGRESQL, ObjectReview, Risk
 from charts_py.review.postgresql import MajorChange, archive_of, is_rebuilt, major_change
 from charts_py.review.rule_registry import on_apply
 
 _DEBIAN_RELEASE: Final = re.compile(r"bullseye|bookworm|trixie|forky")
 _FOLLOW_GUIDE: Final = "follow docs/guides/upgrade-and-rollback.md#upgrade-postgresql"
+
+
+@on_apply
+def postgresql_resized(review: ObjectReview) -> Iterator[Risk]:
+    if not (review.is_a(POSTGRESQL) and review.updated):
+        return
+
+    old, new = _instances(review.old), _instances(review.new)
+    if new > old:
+        yield Risk(
+            RiskRule.VOLUME_ADDED,
+            f"PostgreSQL grows from {old} to {new} instances, and each new instance gets its own volume",
+            "make sure that the cluster has the CPU, memory and storage, or the new pods stay Pending",
+        )
+    if _zone_loss_blocks_writes(review.new) and not _zone_loss_blocks_writes(review.old):
+        consequence = (
+            f"if the fullest of three zones fails, too few of the {new} instances remain to confirm a commit"
+        )
+        fix = "remove postgresql.replicas to get the default size" if review.built_in else "add instances"
+        yield Risk(RiskRule.ZONE_LOSS_BLOCKS_WRITES, consequence, fix)
+
+
+def _instances(cluster: Manifest | None) -> int:
+    return integer(cluster, "spec", "instances", default=1)
+
+
+def _zone_loss_blocks_writes(cluster: Manifest | None) -> bool:
+    settings = mapping(cluster, "spec", "postgresql", "synchronous")
+    needed = 0 if settings.get("dataDurability") == "preferred" else integer(settings, "number", default=0)
+    return needed > 0 and replicas_after_zone_loss(_instances(cluster)) < needed
 
 
 @on_apply

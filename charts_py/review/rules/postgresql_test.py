@@ -1,5 +1,8 @@
+import copy
+
 import pytest
 
+from charts_py.contract import names
 from charts_py.fleet.check import check_document
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.resources.postgresql import postgresql
@@ -80,3 +83,20 @@ def test_restore_and_standby_read_the_directory_of_their_version(settings, posit
 def test_upgraded_to_must_match_the_image_and_the_source_of_a_standby():
     assert "major version of postgresql.image" in check("19.0, upgradedTo: 18")[0].message
     assert "a standby cannot replay" in check(UPGRADED, "upgradedTo: null")[0].message
+
+
+@pytest.mark.parametrize(
+    ("replicas", "expected"),
+    [("", "warning volume-added"), (", replicas: 3", "warning zone-loss-blocks-writes")],
+)
+def test_upgrade_from_3_7_on_a_cloud_names_its_consequences_and_is_not_refused(replicas, expected):
+    new = generated(f"18.1{replicas}")
+    (cluster,) = (each for each in new["lab/one/core"] if each["kind"] == "Cluster")
+    old_cluster = copy.deepcopy(cluster)
+    old_cluster["spec"]["instances"] = 4
+    old_cluster["spec"]["postgresql"]["synchronous"]["dataDurability"] = "preferred"
+    cluster["spec"]["storage"]["storageClass"] = names.POSTGRESQL_STORAGE_CLASS
+
+    change = {"lab/one/core": [old_cluster]}, {"lab/one/core": [cluster]}
+    assert ratings(*change) == {expected, "warning setting-not-applied"}
+    assert verdicts(*change)[0].effect is not Effect.REFUSED

@@ -12,10 +12,10 @@ metadata:
     app.kubernetes.io/managed-by: novacron-generator
   annotations:
     argocd.argoproj.io/sync-wave: "-10"
-    novacron.io/explanation: Sized for 101 novacron-api + 11 novacron-consensus + 100 novacron-dwcp-network + 1 novacron-dwcp-store + 1 novacron-consensus-backup + 5 postgresql + 5 archivers + 3 poolers + 6 redis + 12 redis sidecars + 143 sidecars (each at its maximum), plus 10% headroom
+    novacron.io/explanation: Sized for 101 novacron-api + 11 novacron-consensus + 100 novacron-dwcp-network + 1 novacron-dwcp-store + 1 novacron-consensus-backup + 6 postgresql + 6 archivers + 3 poolers + 6 redis + 12 redis sidecars + 145 sidecars (each at its maximum), plus 10% headroom
 spec:
   hard:
-    pods: "251"
-    requests.cpu: "1092"
-    requests.memory: 2277722Mi
-    limits.memory: 2421620Mi
+    pods: "252"
+    requests.cpu: "1101"
+    requests.memory: 2296589Mi
+    limits.memory: 2442458Mi

@@ -1054,8 +1054,8 @@ spec:
                     type: integer
                     minimum: 2
                     maximum: 9
-                    description: 'Number of replicas in addition to the primary. Replication is synchronous: enough replicas confirm each commit that it survives the loss of a zone.'
-                    default: 3
+                    description: 'Number of replicas in addition to the primary. Replication is synchronous: enough replicas confirm each commit that it survives the loss of a zone. With 3, and only then, the loss of one of three zones can block writes.'
+                    default: 4
                   maxConnections:
                     type: integer
                     minimum: 100
@@ -1119,7 +1119,7 @@ spec:
                       storageClass:
                         type: string
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
-                        description: Name of an existing StorageClass for the PostgreSQL volumes.
+                        description: Name of an existing StorageClass for new PostgreSQL volumes.
                     default:
                       size: 100Gi
                   replicaOf:

@@ -123,7 +123,7 @@ spec:
     dwcpBalancer: public
   postgresql:
     image: ghcr.io/cloudnative-pg/postgresql:18.6-202608170814-minimal-trixie@sha256:eb7979e4bd7fccaec0369b550b9649eec1f014de04621fac6e653244e75cca46
-    replicas: 3
+    replicas: 4
     maxConnections: 1000
     resources:
       requests:

@@ -472,16 +472,16 @@ spec:
           CLUSTER=ap-southeast-1 NAMESPACE={{ $labels.namespace }}; kubectl --context $CLUSTER top pods -n $NAMESPACE --containers --sort-by=cpu
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-cpu-high.md
     - alert: NovaCronPostgresqlWritesBlocked
-      expr: absent(cnpg_pg_replication_streaming_replicas{job="novacron-postgresql"} > 0)
+      expr: absent(cnpg_pg_replication_streaming_replicas{job="novacron-postgresql"} >= 2)
       for: 2m
       labels:
         severity: critical
         environment: production
         region: ap-southeast-1
       annotations:
-        summary: PostgreSQL writes are blocked or not replicated
+        summary: PostgreSQL writes are blocked
         description: |-
-          PostgreSQL has no primary, or no replica is connected to the primary. Without a primary, all writes fail. Without a replica, writes are blocked or no longer replicated, depending on postgresql.replicas.
+          PostgreSQL has no primary, or too few replicas are connected to confirm a commit. Writes fail or wait.
           CLUSTER=ap-southeast-1; kubectl --context $CLUSTER get cluster.postgresql.cnpg.io,pods,pvc -n novacron -l app=novacron-postgresql -o wide
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-postgresql-writes-blocked.md
     - alert: NovaCronPostgresqlReplicaLag

@@ -15,7 +15,7 @@ metadata:
     argocd.argoproj.io/sync-wave: "0"
     argocd.argoproj.io/sync-options: SkipDryRunOnMissingResource=true,Prune=confirm,Delete=confirm,PruneLast=true
 spec:
-  instances: 4
+  instances: 5
   imageName: ghcr.io/cloudnative-pg/postgresql:18.6-202608170814-minimal-trixie@sha256:eb7979e4bd7fccaec0369b550b9649eec1f014de04621fac6e653244e75cca46
   inheritedMetadata:
     labels:
@@ -31,6 +31,7 @@ spec:
       memory: 16Gi
   storage:
     size: 100Gi
+    storageClass: novacron-postgresql
   affinity:
     topologyKey: kubernetes.io/hostname
     podAntiAffinityType: preferred
@@ -59,7 +60,7 @@ spec:
     synchronous:
       method: any
       number: 2
-      dataDurability: preferred
+      dataDurability: required
       failoverQuorum: true
   bootstrap:
     recovery:

@@ -28,5 +28,5 @@ data:
       action: {type: fs-backup}
     - conditions: {"capacity": "1,", "csi": {"driver": "smb.csi.k8s.io"}}
       action: {type: fs-backup}
-    - conditions: {"csi": {"driver": "ebs.csi.aws.com"}, "storageClass": ["auto-ebs-sc", "ebs-csi-default-sc", "ebs-sc", "gp2", "gp3", "novacron-consensus"]}
+    - conditions: {"csi": {"driver": "ebs.csi.aws.com"}, "storageClass": ["auto-ebs-sc", "ebs-csi-default-sc", "ebs-sc", "gp2", "gp3", "novacron-consensus", "novacron-postgresql"]}
       action: {type: snapshot}
