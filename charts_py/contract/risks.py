@@ -45,7 +45,7 @@ class RiskRule(Enum):
     ACCESS_REVOKED = (
         "access-revoked",
         WARNING,
-        "A team loses a database user or network access, whichever release it runs.",
+        "A client loses a login, a permission or network access, whichever release it runs.",
     )
     ADMISSION_WEAKENED = (
         "admission-weakened",

@@ -101,6 +101,9 @@ def _external_secret(region: Region, settings: Secrets, secret: ExternalObject) 
         ]
     else:
         spec["dataFrom"] = [{"extract": {"key": key}}]
+        # The entry is a list, such as that of the API's tokens. If it is empty or deleted, this policy
+        # empties the Secret. The default would keep the last items.
+        spec["target"]["deletionPolicy"] = "Merge"
     return add_on(
         API_VERSION, "ExternalSecret", secret.name, namespace=secret.namespace, component="secrets", spec=spec
     )

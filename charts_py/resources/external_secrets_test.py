@@ -66,3 +66,13 @@ def test_regions_with_the_same_prefix_share_remote_keys() -> None:
         for name in ("a", "b")
     }
     assert names == {"novacron-registry"}
+
+
+def test_only_a_list_is_emptied_with_its_entry() -> None:
+    """A password that has left the store must stay, and raise the alert for a failing ExternalSecret."""
+    policies = {
+        name: each["spec"]["target"].get("deletionPolicy")
+        for (_, name), each in of_kind("ExternalSecret").items()
+    }
+    assert policies.pop("novacron-api-tokens") == "Merge"
+    assert set(policies.values()) == {None}

@@ -1,6 +1,6 @@
 """Run real Redis servers with the generated configuration, probes and sidecar."""
 
-import hashlib
+import json
 import re
 import ssl
 import subprocess
@@ -253,12 +253,7 @@ def test_sidecar_replaces_the_bare_pod_name_in_redirects(pods):
 def test_sidecar_confines_each_user_to_its_prefix_and_deletes_removed_users(pod):
     pod.cli("acl", "setuser", "manual", "on", "nopass")
 
-    def list_users(*users):
-        lines = [f"{user} {hashlib.sha256(f'of-{user}'.encode()).hexdigest()}\n" for user in users]
-        (pod.directory / "users/list").write_text("".join(lines))
-
-    def as_user(user, *command):
-        return pod.cli("--user", user, "--pass", f"of-{user}", *command)
+    list_users, as_user = pod.list_users, pod.as_user
 
     list_users("shop_app", "shop-eu_app")
     eventually(lambda: as_user("shop-eu_app", "set", "shop-eu_app:cart", "1") == "OK")
@@ -270,3 +265,80 @@ def test_sidecar_confines_each_user_to_its_prefix_and_deletes_removed_users(pod)
     eventually(lambda: pod.cli("acl", "users").split() == ["default", "manual", "shop-eu_app"])
     list_users()
     eventually(lambda: pod.cli("acl", "users").split() == ["default", "manual"])
+
+
+@pytest.fixture
+def shared_pod(pod):
+    """A server with the user `shop_app`, and another team's key."""
+    pod.list_users("shop_app")
+    eventually(lambda: pod.as_user("shop_app", "set", "shop_app:cart", "1") == "OK")
+    assert pod.cli("set", "bank_app:secret", "1") == "OK"
+    return pod
+
+
+@pytest.mark.long(seconds=8)
+def test_user_cannot_list_the_keys_or_channels_of_another_team(shared_pod):
+    slot = shared_pod.cli("cluster", "keyslot", "bank_app:secret")
+    for command in (
+        *(
+            "scan 0",
+            "randomkey",
+            "keys *",
+            f"cluster getkeysinslot {slot} 9",
+            f"cluster countkeysinslot {slot}",
+        ),
+        *(
+            "pubsub channels",
+            "pubsub shardchannels",
+            "pubsub numsub bank_app:news",
+            "client tracking on bcast",
+        ),
+        *("psubscribe *", "psubscribe __keyspace@0__:*", "subscribe __redis__:invalidate"),
+        *("sort shop_app:list get bank_app:*", "sort_ro shop_app:list get bank_app:*"),
+        *("memory usage bank_app:secret", "object encoding bank_app:secret", "exists bank_app:secret"),
+        *("slowlog get", "client list", "acl log", "function list", "script debug sync", "script kill"),
+    ):
+        assert "NOPERM" in shared_pod.as_user("shop_app", *command.split()), command
+
+    for call in ("'scan', 0", "'randomkey'", "'pubsub', 'channels'", "'get', 'bank_app:secret'"):
+        reply = shared_pod.as_user("shop_app", "eval", f"return redis.call({call})", "0")
+        assert re.match("ERR (ACL failure|The user executing the script can't)", reply), call
+    assert "bank_app" not in shared_pod.as_user("shop_app", "info", "everything")
+
+
+@pytest.mark.long(seconds=10)
+def test_user_has_the_data_commands_and_no_unreviewed_command_without_a_key(shared_pod):
+    """A command without a key escapes the user's prefix, so check a new one before you list it here."""
+    reviewed = {
+        *("auth", "hello", "ping", "echo", "quit", "reset", "select", "time", "info", "dbsize", "acl"),
+        *("asking", "readonly", "readwrite", "wait", "waitaof", "command", "client", "cluster", "object"),
+        *("multi", "exec", "discard", "unwatch", "script", "xgroup", "xinfo"),
+        *("publish", "subscribe", "unsubscribe", "psubscribe", "punsubscribe"),
+    }
+    allowed, without_key = set(), set()
+    for command in json.loads(shared_pod.cli("--json", "command")):
+        for name, arity, *_, key_specs, _ in command[9] or [command]:
+            words = name.split("|")
+            # A key in the user's prefix, or a count of keys.
+            filler = ["1" if "eval" in name or "fcall" in name else "shop_app:1"] * (abs(arity) - len(words))
+            reply = shared_pod.cli("acl", "dryrun", "shop_app", *words, *filler)
+            if "no permissions to run" not in reply:
+                allowed.add(name)
+                if not key_specs:
+                    without_key.add(words[0])
+
+    assert without_key <= reviewed
+    assert {name.removeprefix("client|") for name in allowed if name.startswith("client|")} <= {
+        *("id", "info", "help", "reply", "getname", "setname", "setinfo", "no-touch"),
+        *("caching", "getredir", "trackinginfo"),
+    }
+    assert allowed >= {
+        "get",
+        "hscan",
+        "xreadgroup",
+        "expire",
+        "evalsha",
+        "multi",
+        "publish",
+        "cluster|shards",
+    }

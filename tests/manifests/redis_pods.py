@@ -1,5 +1,6 @@
 """Run the containers of a generated Redis pod as processes, with directories for its volumes."""
 
+import hashlib
 import re
 import shutil
 import time
@@ -110,6 +111,14 @@ class Pod:
         """Run `redis-cli` with the password of the server's container, and return its output."""
         argv = ["redis-cli", "-h", self.host, "--tls", "--cacert", "tls/ca.crt", *command]
         return run_program(*argv, cwd=self.directory, REDISCLI_AUTH=self.startup_password).stdout.strip()
+
+    def list_users(self, *users: str) -> None:
+        """Write the list of the teams' users, as the External Secrets Operator does."""
+        lines = [f"{user} {hashlib.sha256(f'of-{user}'.encode()).hexdigest()}\n" for user in users]
+        (self.directory / "users/list").write_text("".join(lines))
+
+    def as_user(self, user: str, *command: str) -> str:
+        return self.cli("--user", user, "--pass", f"of-{user}", *command)
 
     def accepts(self, password: str) -> bool:
         return self.cli("auth", password) == "OK"

@@ -23,6 +23,7 @@ from tests.pods.images import find_archives
 from tests.pods.sandbox import run_sandboxed
 from tests.production import add_ons, cluster, deployment, downloads, fleet, releases, zone_clients
 from tests.production.events import EVENTS, run_events
+from tests.production.maintenance import revoke_last_token
 from tests.production.redis_users import check_last_user_is_revoked
 
 
@@ -122,6 +123,7 @@ def _run_scenarios(options: argparse.Namespace, platform: Platform, report: Repo
         revocation = pool.submit(check_last_user_is_revoked, platform.kubectl)
         run_events(platform, report, list(EVENTS))
         report.step("External Secrets removes the last Redis user from the list", revocation.result)
+    report.step("the last API token is revoked in Vault", partial(revoke_last_token, platform))
 
 
 if __name__ == "__main__":

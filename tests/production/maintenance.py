@@ -16,9 +16,9 @@ from tests.platform import guides
 from tests.platform.platform import Platform, wait_for, wait_for_pods
 from tests.production import vault
 from tests.production.add_ons import wait_for_rollout
-from tests.production.api_clients import IMAGES_ROUTE, STATUS_ROUTE, UnexpectedResponseError
+from tests.production.api_clients import IMAGES_ROUTE, STATUS_ROUTE, ApiClients, UnexpectedResponseError
 from tests.production.clients import Clients
-from tests.production.deployment import current_token, use_only_token
+from tests.production.deployment import api_clients, current_token, use_only_token
 from tests.production.on_call import refresh_tokens
 from tests.production.pods import pods_of
 
@@ -65,13 +65,35 @@ def rotate_token(platform: Platform, clients: Clients) -> None:
     _wait_until_mounted(platform, names.API, f"{commands.TOKENS_MOUNT}/{name}", new.line)
     # The pods read their mounted files periodically, and each request can reach another pod.
     wait_for(
-        "the new token is accepted", lambda: not any(_is_rejected(clients, new.token) for _ in range(30))
+        "the new token is accepted", lambda: not any(_is_rejected(clients.api, new.token) for _ in range(30))
     )
     clients.api.token = new.token
 
     use_only_token(platform, new)
     refresh_tokens(platform)
-    wait_for("the old token is rejected", lambda: all(_is_rejected(clients, old.token) for _ in range(30)))
+    wait_for(
+        "the old token is rejected", lambda: all(_is_rejected(clients.api, old.token) for _ in range(30))
+    )
+
+
+def revoke_last_token(platform: Platform) -> None:
+    """Empty the entry in Vault, and then delete it. This locks out every client, so none may be running."""
+    api, token = api_clients(platform), current_token(platform)
+
+    def wait_for_token(*, rejected: bool) -> None:
+        refresh_tokens(platform)
+        wait_for(
+            f"the token is {'rejected' if rejected else 'accepted'}",
+            lambda: all(_is_rejected(api, token.token) == rejected for _ in range(30)),
+        )
+
+    for revoke in (partial(vault.store_tokens, []), vault.delete_tokens):
+        try:
+            revoke()
+            wait_for_token(rejected=True)
+        finally:
+            vault.store_tokens([token])
+        wait_for_token(rejected=False)
 
 
 def restart_istiod(platform: Platform, _: Clients) -> None:
@@ -102,9 +124,9 @@ def _wait_until_mounted(platform: Platform, app: str, path: str, content: str) -
         wait_for(f"{name} has the new {path}", partial(is_mounted, name))
 
 
-def _is_rejected(clients: Clients, token: str) -> bool:
+def _is_rejected(api: ApiClients, token: str) -> bool:
     try:
-        clients.api.call(STATUS_ROUTE, token=token)
+        api.call(STATUS_ROUTE, token=token)
     except UnexpectedResponseError as error:
         check_contains("401", str(error))
         return True

@@ -17,7 +17,6 @@ from tests.platform.monitoring_scenario import PROMETHEUS
 from tests.platform.platform import Platform, wait_for
 from tests.production import releases, vault
 from tests.production.clients import Clients
-from tests.production.deployment import current_token
 from tests.production.pods import pod_uids
 
 _ALERTS: Final = {"NovaCronExternalSecretFailing", "NovaCronPublicCertificateExpiry"}
@@ -35,13 +34,13 @@ def raise_alerts(platform: Platform, _: Clients) -> None:
     platform.push("Shorten the public certificate")
     # cert-manager does not reissue a certificate when it first gets a duration.
     platform.kubectl.shell(guides.command("certificates", "novacron-api-public-tls"))
-    vault.delete_tokens()
+    vault.set_capability("deny")
     refresh_tokens(platform)
     try:
         wait_for("both alerts are pending", lambda: _active_alerts() >= _ALERTS, _active_alerts)
         check_equal("the gateway reports its certificate", True, PROMETHEUS.has_series(CERTIFICATE_EXPIRY))
     finally:
-        vault.store_tokens([current_token(platform)])
+        vault.set_capability("read")
         refresh_tokens(platform)
         with platform.fleet.edit_region() as region:
             region["patches"][_PUBLIC_CERTIFICATE] = {"spec": {"duration": "2160h0m0s"}}

@@ -36,13 +36,18 @@ def start(supervisor: Supervisor, plane: ControlPlane) -> None:
         token_reviewer_jwt=plane.token,
         disable_local_ca_jwt=True,
     )
-    _post("sys/policies/acl/novacron", policy=f'path "{_ENTRIES}*" {{ capabilities = ["read"] }}')
+    set_capability("read")
     _post(
         "auth/kubernetes/role/novacron",
         bound_service_account_names=[_OPERATOR],
         bound_service_account_namespaces=[_OPERATOR],
         token_policies=["novacron"],
     )
+
+
+def set_capability(capability: str) -> None:
+    """Set what External Secrets may do with the region's entries: `read` or `deny`."""
+    _post("sys/policies/acl/novacron", policy=f'path "{_ENTRIES}*" {{ capabilities = ["{capability}"] }}')
 
 
 def store_tokens(tokens: Iterable[IssuedToken]) -> None:

@@ -11,6 +11,7 @@ Adding or removing a user therefore restarts no server and changes no object tha
 
 from __future__ import annotations
 
+import shlex
 from typing import Any, Final
 
 from charts_py.contract import names
@@ -32,15 +33,35 @@ _LIST_TEMPLATE: Final = (
 )
 """A Go template that gets each Secret as JSON. It prints a line with the user and its password's SHA-256."""
 
+_ALLOWED_COMMANDS: Final = (
+    "@string @list @set @sortedset @hash @bitmap @hyperloglog @geo @stream @transaction @connection",
+    "del unlink exists type touch rename renamenx copy dump object memory|usage",
+    "expire expireat expiretime ttl pexpire pexpireat pexpiretime pttl persist",
+    "publish subscribe unsubscribe psubscribe punsubscribe spublish ssubscribe sunsubscribe",
+    # Redis applies the user's rules to each command of a script. All users share the loaded scripts.
+    "eval eval_ro evalsha evalsha_ro fcall fcall_ro script|load script|exists",
+    "cluster|slots cluster|shards cluster|nodes cluster|info cluster|myid cluster|keyslot",
+    "dbsize time acl|whoami",
+)
+"""Redis checks only the names in a command's arguments, not those in its reply, as from `SCAN` or `PUBSUB`.
+Only listed commands are therefore allowed. Redis rejects a name that it does not know, so each is in 7.0.
+"""
+
+_COMMAND_RULES: Final = (
+    *(f"+{name}" for line in _ALLOWED_COMMANDS for name in line.split()),
+    "-@admin",
+    "-@dangerous",
+    "-client|tracking",  # With BCAST, it reports the name of every key that any user changes.
+    "+info",  # Client libraries need it, although Redis counts it as dangerous.
+)
+
 _ACL_RULES: Final = (
     "reset",  # Forget the previous password and rules.
     "on",
     '"#$hash"',  # the password
     '"~$user:*"',  # keys with the user's prefix
     '"&$user:*"',  # channels with the user's prefix
-    "+@all -@admin -@dangerous",
-    "+info",  # Client libraries need it, although Redis counts it as dangerous.
-    '-function "-script|flush"',  # All users share the functions and the script cache.
+    shlex.join(_COMMAND_RULES),
 )
 """The arguments of `ACL SETUSER`, as shell words. `$user` and `$hash` are from a line of the list."""
 

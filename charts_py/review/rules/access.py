@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final
 
+from charts_py.contract import names
 from charts_py.contract.accessors import mapping, sequence, string_set, value_at
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest
@@ -242,6 +243,36 @@ def database_authentication_weakened(review: ObjectReview) -> Iterator[Risk]:
     if review.is_a(REDIS) and review.turns_off("spec.kubernetesConfig.redisSecret"):
         yield Risk(
             RiskRule.AUTHENTICATION_WEAKENED, "Redis accepts clients without a password", "keep redisSecret"
+        )
+
+
+@on_apply
+def redis_users_restricted(review: ObjectReview) -> Iterator[Risk]:
+    if not (review.built_in and review.is_a(REDIS)):
+        return
+    old, new = map(str, review.old_and_new("spec.sidecars"))
+    if "+@all" in old and "-client|tracking" in new:
+        yield Risk(
+            RiskRule.ACCESS_REVOKED,
+            "the teams' Redis users can no longer run SCAN, RANDOMKEY, PUBSUB, CLIENT TRACKING or any other "
+            "command that docs/guides/redis.md does not allow",
+            "make sure that no team's application needs them",
+        )
+
+
+@on_apply
+def api_tokens_follow_an_empty_entry(review: ObjectReview) -> Iterator[Risk]:
+    is_token_list = (
+        review.is_a("ExternalSecret.external-secrets.io") and review.object.name == names.API_TOKENS
+    )
+    if not (is_token_list and review.updated):
+        return
+    old, new = review.old_and_new("spec.target.deletionPolicy")
+    if new == "Merge" != old:
+        yield Risk(
+            RiskRule.ACCESS_REVOKED,
+            "if the entry in the secret store is empty or deleted, all API tokens stop working",
+            "make sure that the entry has every token that you need",
         )
 
 

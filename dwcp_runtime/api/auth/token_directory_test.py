@@ -22,6 +22,9 @@ def test_added_or_revoked_token_takes_effect_on_refresh(tmp_path):
     update_volume(tmp_path, {"ann": ADMIN})
     directory.refresh()
     assert set(directory.records) == {"ann"}
+    update_volume(tmp_path, {})
+    directory.refresh()
+    assert not directory.records
 
 
 def test_invalid_file_is_skipped_without_logging_its_content(tmp_path, caplog):

@@ -23,6 +23,7 @@ spec:
       metadata:
         labels:
           velero.io/exclude-from-backup: "true"
+    deletionPolicy: Merge
   dataFrom:
   - extract:
       key: novacron_production_eu-west-1_novacron-api-tokens
