@@ -115,7 +115,7 @@ def check(
             name = app.node.path or "app"
             findings = schemas.run(name, kubernetes, manifests)
             external = [*_operator_workloads(app), *map(_parse_external, existing)]
-            findings += registry.run(name, manifests, external, kubernetes)
+            findings += registry.run(name, manifests, external, kubernetes, synced_by_argocd=False)
             findings = severity.assign_severity(findings, Checks(), set(map(ObjectId.of, manifests)))
     except InvalidObjectError as error:
         raise ManifestError(str(error)) from error

@@ -1,4 +1,4 @@
-"""Warn about values that identify one region, but that a copied region or fleet file has kept."""
+"""Report values that identify one region, but that a copied region or fleet file has kept."""
 
 from __future__ import annotations
 
@@ -24,6 +24,8 @@ class _Claim:
     """The consequence of a conflict, and its fix."""
     shared_in: str | None = None
     """The environment whose regions may all make this claim."""
+    breaks_failover: bool = False
+    """Whether a conflict within one environment certainly breaks its DNS failover."""
 
 
 @dataclass(frozen=True)
@@ -37,8 +39,17 @@ class _Use:
         return setting_path(self.file.root, self.region.position, self.claim.setting)
 
 
+def copied_value_errors(file: FleetSource) -> Iterator[Problem]:
+    """Yield the conflicts with which the regions of one environment cannot work."""
+    return (_conflict(first, use) for first, use in _conflicts([file]) if use.claim.breaks_failover)
+
+
 def copied_value_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
-    """Yield one warning for each setting whose value is already in use, in any of the files."""
+    return (_conflict(first, use) for first, use in _conflicts(sources))
+
+
+def _conflicts(sources: Iterable[FleetSource]) -> Iterator[tuple[_Use, _Use]]:
+    """Yield the first use and the repeat for each setting whose value is in use in any of the files."""
     first_uses: dict[str, _Use] = {}
     for file in sources:
         reported: set[KeyPath] = set()
@@ -48,11 +59,11 @@ def copied_value_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
             if use is first or is_shared or use.path in reported:
                 continue
             reported.add(use.path)
-            yield _conflict(first, use)
+            yield first, use
 
 
 def _conflict(first: _Use, second: _Use) -> Problem:
-    # Either of the two can be the copy, so the warning has both lines.
+    # Either of the two can be the copy, so the message has both lines.
     location = f"{first.file.source.file}:{first.file.root.mark_of(first.path).line}"
     message = (
         f"{second.region.path} uses {second.claim.subject}, which is also "
@@ -104,6 +115,7 @@ def _shared_name_claims(region: Region) -> Iterator[_Claim]:
         subject=f"the health check {shared.health_check}",
         setting=("dns", "shared", "healthCheck"),
         advice="Route 53 cannot fail over between them. Create a health check for each region's api.host",
+        breaks_failover=True,
     )
     if shared.by == "latency":
         yield _Claim(
@@ -111,6 +123,7 @@ def _shared_name_claims(region: Region) -> Iterator[_Claim]:
             setting=("dns", "shared", "awsRegion"),
             advice="Route 53 accepts only one latency record per name and AWS region. Set another "
             "awsRegion, or route by weight",
+            breaks_failover=True,
         )
 
 

@@ -1,8 +1,4 @@
-"""Refuse the regions whose version or image tags are too old for the generated manifests.
-
-Reading a fleet file does not apply this rule. `novacron release` must read an old `version` to raise it, and
-`novacron diff` and `novacron restore` read the fleet files of earlier commits.
-"""
+"""Refuse the regions whose version or image tags are too old for the generated manifests."""
 
 from __future__ import annotations
 

@@ -8,10 +8,10 @@ from pathlib import Path
 
 from charts_py.contract.region import Region
 from charts_py.contract.repository import SCHEMAS
+from charts_py.fleet.generation_rules import generation_problems
 from charts_py.fleet.problem import FleetError
 from charts_py.fleet.python_region import RegionError, mark_valid
 from charts_py.fleet.read import read_sources
-from charts_py.fleet.version_rules import version_problems
 from charts_py.validation.schemas.check import SchemaCheck
 
 
@@ -50,7 +50,7 @@ def load_regions(root: str | os.PathLike[str] = ".") -> list[Region]:
         FleetError: A fleet file is not valid.
     """
     sources = read_sources(Path(root) / "fleet")
-    if problems := version_problems(sources):
+    if problems := generation_problems(sources):
         raise FleetError(problems)
     schemas = SchemaCheck(Path(root) / SCHEMAS)
     return [prepare_region(region, schemas) for file in sources for region in file.environment.regions]

@@ -80,7 +80,13 @@ def with_neighbors(
     external = _external_objects(region, own_ids, others)
     repeated = [
         *schemas.run(region.path, region.kubernetes, [*crds, *built.manifests]),
-        *registry.run(region.path, [*others.values(), *own_objects], external, region.kubernetes),
+        *registry.run(
+            region.path,
+            [*others.values(), *own_objects],
+            external,
+            region.kubernetes,
+            synced_by_argocd=region.synced_by_argocd,
+        ),
         *_duplicates(region, own_ids, neighbors),
     ]
 

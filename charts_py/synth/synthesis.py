@@ -17,11 +17,11 @@ from charts_py.contract.settings.environment import Environment
 from charts_py.fleet import warnings as fleet_warnings
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.copied_values import copied_value_warnings
-from charts_py.fleet.databases.warnings import database_warnings
+from charts_py.fleet.databases.problems import database_warnings
 from charts_py.fleet.empty_keys import empty_key_warnings
+from charts_py.fleet.generation_rules import generation_problems
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.fleet.read import read_for_environment, read_sources
-from charts_py.fleet.version_rules import version_problems
 from charts_py.generated_files.override_change import validation_date
 from charts_py.inputs.git import path_in_git_repository
 from charts_py.output import generator_version
@@ -154,10 +154,12 @@ def _read_supported(
     sources, unusable = (
         (read_sources(fleet), ()) if environment is None else read_for_environment(fleet, environment)
     )
-    if problems := version_problems(file for file in sources if environment in (None, file.environment.name)):
+    if problems := generation_problems(
+        file for file in sources if environment in (None, file.environment.name)
+    ):
         raise FleetError(problems)
-    supported = tuple(file for file in sources if not version_problems([file]))
-    return supported, (*unusable, *version_problems(sources))
+    supported = tuple(file for file in sources if not generation_problems([file]))
+    return supported, (*unusable, *generation_problems(sources))
 
 
 def _build(

@@ -75,9 +75,10 @@ def test_patch_that_agrees_with_the_alert_gets_no_warning(tmp_path):
     assert "backup-alert-mismatch" not in output
 
 
-def test_retention_that_ends_before_the_next_backup_is_reported_at_its_setting(tmp_path):
-    output = synth(tmp_path, "daily: {schedule: '20 2 * * 0', retentionDays: 7}")
-    assert "fleet/lab.yaml:10: backup-retention-too-short" in output
+def test_retention_that_ends_before_the_next_backup_is_an_error_at_its_setting(tmp_path):
+    output = synth(tmp_path, "daily: {schedule: '20 2 * * 0', retentionDays: 7}", code=1)
+    assert "backup-retention-too-short" in output
+    assert "fleet/lab.yaml:10" in output
     assert "backup.schedules.daily.retentionDays to at least 8" in output
 
 

@@ -9,6 +9,7 @@ from functools import cache
 from pathlib import Path
 from typing import Literal
 
+from charts_py.contract.image_reference import Image
 from charts_py.contract.version_order import version_numbers
 from charts_py.fleet.suggestions import closest_match
 
@@ -34,6 +35,8 @@ class Parameter:
 class Mistake:
     name: str
     message: str
+    is_fatal: bool
+    """Whether the server or its operator certainly refuses the parameter."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -41,6 +44,12 @@ class Catalog:
     title: str
     """The server and its version, as the subject of a message."""
     parameters: Mapping[str, Parameter]
+    is_exact: bool
+    """Whether the parameters were recorded from the requested version."""
+
+    def describes(self, image: str, default_image: str) -> bool:
+        """Return whether `image` runs the recorded server. A fork has another name, and more parameters."""
+        return self.is_exact and Image.parse(image).program == Image.parse(default_image).program
 
     def unknown_name(self, name: str) -> str:
         nearest = closest_match(name, self.parameters)
@@ -76,4 +85,4 @@ def load_catalog(server: Server, tag: str) -> Catalog:
         if version in row.pop("versions", versions):
             parameters[name] = Parameter(**row)
     note = "" if is_exact else " (the closest version that NovaCron knows)"
-    return Catalog(title=f"{server} {version}{note}", parameters=parameters)
+    return Catalog(title=f"{server} {version}{note}", parameters=parameters, is_exact=is_exact)

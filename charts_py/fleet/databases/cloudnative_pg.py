@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
+from charts_py.contract import third_party
 from charts_py.contract.image_reference import Image
 from charts_py.contract.schema.quantity import parse
 from charts_py.contract.settings.databases import Postgresql
@@ -43,26 +44,30 @@ def mistakes(settings: Postgresql) -> Iterator[Mistake]:
     tag = Image.parse(settings.image).tag
     catalog = load_catalog("PostgreSQL", tag)
     configuration = settings.configuration or {}
+    is_known_server = catalog.describes(settings.image, third_party.POSTGRESQL)
     for name, value in configuration.items():
-        message = (
-            rejection(catalog, name, value)
-            or _extension_problem(name, tag)
-            or _webhook_problem(name, configuration)
-            or _memory_problem(catalog, name, value, settings)
-        )
-        if message:
-            yield Mistake(name=name, message=message)
+        if message := rejection(catalog, name, value) or _missing_extension(name, tag):
+            yield Mistake(name=name, message=message, is_fatal=is_known_server)
+        elif message := _webhook_problem(name, configuration) or _buffers_problem(name, value, settings):
+            yield Mistake(name=name, message=message, is_fatal=True)
+        elif message := _misspelled_extension(name) or _memory_problem(catalog, name, value, settings):
+            yield Mistake(name=name, message=message, is_fatal=False)
 
 
-def _extension_problem(name: str, tag: str) -> str | None:
-    prefix, dot, rest = name.partition(".")
-    if not dot:
-        return None
-    if prefix in _NOT_IN_MINIMAL_IMAGE and "minimal" in tag.split("-"):
+def _missing_extension(name: str, tag: str) -> str | None:
+    prefix, dot, _ = name.partition(".")
+    if dot and prefix in _NOT_IN_MINIMAL_IMAGE and "minimal" in tag.split("-"):
         return (
             f"makes CloudNativePG preload {prefix}, which the minimal image lacks, so PostgreSQL cannot "
             "start; set postgresql.image to a standard image"
         )
+    return None
+
+
+def _misspelled_extension(name: str) -> str | None:
+    prefix, dot, rest = name.partition(".")
+    if not dot:
+        return None
     nearest = closest_match(prefix, _MANAGED_EXTENSIONS)
     # A larger difference is more likely another prefix, such as `audit` or `pg_stat_plans`.
     if nearest and nearest != prefix and abs(len(nearest) - len(prefix)) <= 1:
@@ -93,14 +98,17 @@ def _webhook_size(value: str) -> float:
     return float(match[1]) * BYTES[match[2] or "MB"] if match else 0
 
 
-def _memory_problem(catalog: Catalog, name: str, value: str, settings: Postgresql) -> str | None:
+def _buffers_problem(name: str, value: str, settings: Postgresql) -> str | None:
     request = settings.resources.requests.memory
     if name == "shared_buffers" and _webhook_size(value) > parse(request).units:
         fix = "lower it, or raise postgresql.resources.requests.memory"
         if value.isdigit():
             fix = "add a unit, because CloudNativePG reads a plain number as MB"
         return f"exceeds the pod's memory request of {request}, so {_REJECTS}; {fix}"
+    return None
 
+
+def _memory_problem(catalog: Catalog, name: str, value: str, settings: Postgresql) -> str | None:
     parameter = catalog.parameters.get(name.lower())
     if parameter is None or not parameter.unit:
         return None

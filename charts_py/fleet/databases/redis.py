@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
+from charts_py.contract import third_party
 from charts_py.contract.image_reference import Image
 from charts_py.contract.schema.quantity import parse
 from charts_py.contract.settings.databases import Redis
@@ -44,8 +45,12 @@ def mistakes(settings: Redis) -> Iterator[Mistake]:
     for name, value in configuration.items():
         if name not in catalog.parameters and "loadmodule" in configuration:
             continue  # A module can define further directives.
-        if message := rejection(catalog, name, value) or _memory_problem(name, value, settings):
-            yield Mistake(name=name, message=message)
+        if message := rejection(catalog, name, value):
+            yield Mistake(
+                name=name, message=message, is_fatal=catalog.describes(settings.image, third_party.REDIS)
+            )
+        elif message := _memory_problem(name, value, settings):
+            yield Mistake(name=name, message=message, is_fatal=False)
 
 
 def rejection(catalog: Catalog, name: str, value: str) -> str | None:

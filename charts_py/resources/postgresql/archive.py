@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 from charts_py.contract import names
 from charts_py.contract.access import ports
 from charts_py.contract.clouds import CLOUDS, S3
-from charts_py.contract.labels import NO_BACKUP
+from charts_py.contract.labels import NO_BACKUP, RECOVERING
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region, local_archive
 from charts_py.contract.settings.compute import Resources, compute
@@ -168,9 +168,11 @@ def _object_store(region: Region, name: str, archive: Archive) -> Manifest:
         "retentionPolicy": f"{RETENTION_DAYS}d",
         "instanceSidecarConfiguration": sidecar,
     }
+    annotations = None
     if region.backup.recovering:
         del spec["retentionPolicy"]
-    return database_object("barmancloud.cnpg.io/v1", "ObjectStore", name, spec=spec)
+        annotations = {RECOVERING: "true"}
+    return database_object("barmancloud.cnpg.io/v1", "ObjectStore", name, annotations=annotations, spec=spec)
 
 
 def _scheduled_backup(region: Region, local: Archive) -> Manifest:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import math
+import re
 from collections.abc import Iterator
 from typing import Final
 
@@ -29,6 +31,8 @@ _RETENTION: Final = {
     _OBJECT_STORE: "spec.retentionPolicy",
     POSTGRESQL: "spec.backup.retentionPolicy",
 }
+_DAYS_PER_UNIT: Final = {"d": 1, "w": 7, "m": 31}
+"""As Barman counts them."""
 _STOPPING_VALUES: Final = {
     _SCHEDULE: (("spec.paused", True), ("spec.template.snapshotVolumes", False)),
     _LOCATION: (("spec.accessMode", "ReadOnly"),),
@@ -62,10 +66,29 @@ def backup_location_or_retention_changed(review: ObjectReview) -> Iterator[Risk]
         )
     if review.updated and kind in _RETENTION:
         old, new = review.old_and_new(_RETENTION[kind])
-        if old != new:
+        has_archive = kind == _OBJECT_STORE or value_at(review.old, "spec", "backup", "barmanObjectStore")
+        if has_archive and _expires_sooner(old, new) and not is_for_recovery(review, review.old):
+            yield Risk(
+                RiskRule.DATA_DELETED,
+                f"the next backup deletes the base backups and WAL files that a recovery window of {new} "
+                "does not need",
+                "keep the retention policy, or first copy the part of the archive that you need",
+            )
+        elif old != new:
             consequence = f"backup retention changes from {old or 'the default'} to {new or 'the default'}"
             fix = "check it against how far back you must be able to restore"
             yield Risk(RiskRule.BACKUPS_KEPT_DIFFERENTLY, consequence, fix)
+
+
+def _expires_sooner(old: object, new: object) -> bool:
+    """Compare two policies of a PostgreSQL archive, which also apply to the existing backups."""
+    return _retention_days(new) < _retention_days(old)
+
+
+def _retention_days(policy: object) -> float:
+    """Without a policy, an archive keeps everything."""
+    match = re.fullmatch("([0-9]{1,9})([dwm])", str(policy))
+    return int(match[1]) * _DAYS_PER_UNIT[match[2]] if match else math.inf
 
 
 @on_apply

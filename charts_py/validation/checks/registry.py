@@ -168,6 +168,7 @@ def run(
     memo: Memo | None = None,
     *,
     in_fleet: bool = True,
+    synced_by_argocd: bool = True,
 ) -> list[Finding]:
     """Validate all objects of one cluster, named `<environment>/<region>`, and return sorted findings.
 
@@ -192,6 +193,8 @@ def run(
             findings.append(Finding(_UNIDENTIFIED, cluster, item, "metadata.name", message))
     view = ClusterView(identified, external, kubernetes, memo, in_fleet=in_fleet)
     findings += _per_object_findings(cluster, view)
+    if not synced_by_argocd:
+        findings = [each for each in findings if each.rule != lifetimes.self_deleting_object.id]
     return sorted([*findings, *_apply_rules(cluster, _CLUSTER_RULES, view)])
 
 
@@ -234,7 +237,14 @@ def run_region(
     """
     targets = [*map(ObjectId.of, objects), *omitted] if region.patches else []
     return [
-        *run(region.path, objects, externals(region), region.kubernetes, memo),
+        *run(
+            region.path,
+            objects,
+            externals(region),
+            region.kubernetes,
+            memo,
+            synced_by_argocd=region.synced_by_argocd,
+        ),
         *patches.patch_findings(region.path, region.patches, targets),
     ]
 

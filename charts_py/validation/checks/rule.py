@@ -31,7 +31,7 @@ class RuleSeverity(Enum):
     REFERENCE = auto()
     """Like STYLE, for a target that a controller may create later. `novacron diff` also runs these rules."""
     ADVICE = auto()
-    """A warning unless `checks.rules` names the rule. No other severity lets every released fleet pass."""
+    """A warning unless `checks.rules` names the rule, for an object that can work as it is."""
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,6 @@ from charts_py.contract.settings.checks import CHECKS, Checks, Level
 from charts_py.resources.monitoring import add_on_targets
 from charts_py.validation.checks.registry import INVALID_SETTING, RULES_BY_ID
 from charts_py.validation.checks.rule import RuleSeverity, suggest
-from charts_py.validation.checks.rules.health import IMPLICIT_DEMAND
 from charts_py.validation.finding import Finding
 
 _ADVICE: Final = frozenset(rule.id for rule in RULES_BY_ID.values() if rule.severity is RuleSeverity.ADVICE)
@@ -34,18 +33,15 @@ def assign_severity(
     for finding in findings:
         if finding.object in user_objects or finding.rule in _ADVICE:
             finding = replace(finding, severity=_level(finding.rule, checks.of_chart(finding.chart)))
-        if finding.severity == "error" and _is_at_most_a_warning(finding):
+        if finding.severity == "error" and _is_port_of_an_add_on(finding):
             finding = replace(finding, severity="warning")
         rated.append(finding)
     return rated
 
 
-def _is_at_most_a_warning(finding: Finding) -> bool:
-    """Return whether released versions accepted the fleet that causes this finding."""
-    if finding.rule == "monitor-port-missing":
-        # The user installs this add-on. An Istio gateway gets its port only when the proxy is injected.
-        return finding.object.name in add_on_targets.JOBS
-    return IMPLICIT_DEMAND in finding.message
+def _is_port_of_an_add_on(finding: Finding) -> bool:
+    """The user installs these add-ons, and an Istio gateway gets its port only when the proxy is injected."""
+    return finding.rule == "monitor-port-missing" and finding.object.name in add_on_targets.JOBS
 
 
 def _level(rule: str, checks: Checks) -> Level:

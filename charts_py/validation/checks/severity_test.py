@@ -18,6 +18,9 @@ WEB, API = (
         ("requests-missing", Checks(style="error"), "error"),
         ("requests-missing", Checks(style="error", rules={"requests-missing": "ignore"}), "ignore"),
         ("secret-missing", Checks(), "warning"),
+        ("command-gives-more-rights", Checks(style="ignore"), "error"),
+        ("postgresql-parameter-invalid", Checks(), "error"),
+        ("redis-directive-reserved", Checks(), "error"),
         ("credential-in-container", Checks(style="ignore"), "error"),
         ("credential-in-container", Checks(rules={"credential-in-container": "warning"}), "warning"),
         *(
@@ -72,12 +75,12 @@ def test_rule_that_is_newer_than_a_strict_fleet_only_warns(rule: str) -> None:
     assert {each.severity for each in assign_severity(findings, Checks(style="error"), {WEB})} == {"warning"}
 
 
-@pytest.mark.parametrize(("section", "severity"), [("requests", "error"), ("limits", "warning")])
-def test_quota_exceeded_only_by_defaulted_requests_is_a_warning(baseline, section, severity):
+@pytest.mark.parametrize("section", ["requests", "limits"])
+def test_quota_exceeded_by_stated_or_defaulted_requests_is_an_error(baseline, section):
     resources = "spec.template.spec.containers[0].resources"
     baseline.put("Deployment.apps novacron/novacron-api", resources, {section: {"cpu": "50"}})
-    findings = assign_severity(baseline.findings(), Checks(style="error"), ())
-    assert [each.severity for each in findings if each.rule == "quota-too-small"] == [severity]
+    findings = assign_severity(baseline.findings(), Checks(), ())
+    assert [each.severity for each in findings if each.rule == "quota-too-small"] == ["error"]
 
 
 @pytest.mark.parametrize(

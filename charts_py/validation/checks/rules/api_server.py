@@ -166,7 +166,7 @@ def _restart_policies(pod: PodTemplate, workload: Manifest) -> tuple[str, ...]:
     return ("Always",) if pod.owner.group == "apps" else ()
 
 
-@rule("postgresql-parameter-invalid", RuleSeverity.ADVICE)
+@rule("postgresql-parameter-invalid", RuleSeverity.DEFAULT_ERROR)
 def postgresql_parameter_invalid(view: ClusterView) -> Iterator[Problem]:
     """No PostgreSQL Cluster sets a parameter that CloudNativePG manages."""
     for identity, field, parameters in view.fields(
@@ -177,7 +177,7 @@ def postgresql_parameter_invalid(view: ClusterView) -> Iterator[Problem]:
                 yield identity, f"{field}.{name}", f"{name} {problem}."
 
 
-@rule("redis-directive-reserved", RuleSeverity.ADVICE)
+@rule("redis-directive-reserved", RuleSeverity.ERROR)
 def redis_directive_reserved(view: ClusterView) -> Iterator[Problem]:
     """The configuration of NovaCron's Redis sets no address, TLS file or password."""
     identity = object_id("ConfigMap", names.NAMESPACE, names.REDIS)

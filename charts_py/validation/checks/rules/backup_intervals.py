@@ -62,7 +62,7 @@ def backup_alert_mismatch(view: ClusterView) -> Iterator[Problem]:
             yield identity, "spec.schedule", f"backups are up to {_format(gap)} apart, {conflict}"
 
 
-@rule("backup-retention-too-short", RuleSeverity.ADVICE)
+@rule("backup-retention-too-short", RuleSeverity.ERROR)
 def backup_retention_too_short(view: ClusterView) -> Iterator[Problem]:
     """Each of NovaCron's backup schedules retains a backup for longer than the wait for the next one."""
     for identity, manifest in _schedules(view):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from typing import Final
 
 from charts_py.contract import names, selectors
@@ -146,8 +145,6 @@ def grace_shorter_than_pre_stop(view: ClusterView) -> Iterator[Problem]:
 
 REQUIRED_RESOURCES: Final = ("cpu", "memory")
 NANO: Final = 10**9
-IMPLICIT_DEMAND: Final = " The total includes implicit amounts, such as a request that defaults to its limit."
-"""Ends a finding that is at most a warning, because released versions accepted the quota."""
 
 
 @rule("requests-missing", RuleSeverity.STYLE, per_object=True)
@@ -204,8 +201,6 @@ def quota_too_small(view: ClusterView) -> Iterator[Problem]:
                     "at their maximum scale, so some pods would be rejected. Raise the quota, or lower the "
                     "HPA's maxReplicas."
                 )
-                if (_quota_demand(name, [_explicit(pod, name) for pod in pods], counts) or 0) <= quota_nano:
-                    message += IMPLICIT_DEMAND
                 yield identity, f"spec.hard[{name}]", message
 
 
@@ -236,13 +231,3 @@ def _quota_demand(name: str, pods: Sequence[PodTemplate], counts: dict[ObjectId,
     if section not in ("requests", "limits") or resource not in REQUIRED_RESOURCES:
         return None
     return sum(counts.get(pod.owner, 0) * pod_resources(pod.spec, section)[resource] for pod in pods)
-
-
-def _explicit(pod: PodTemplate, quota_name: str) -> PodTemplate:
-    """Keep only the amounts that the containers state, and start the sidecars after the init containers."""
-    section = quota_name.rpartition(".")[0] or "requests"
-    spec: dict[str, list[object]] = {"initContainers": [], "containers": []}
-    for container in pod.containers:
-        key = "initContainers" if container.role == "init" else "containers"
-        spec[key].append({"resources": {section: mapping(container.spec, "resources", section)}})
-    return replace(pod, spec=spec)

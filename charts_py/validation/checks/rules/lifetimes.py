@@ -20,9 +20,9 @@ _TTL_FIELDS: Final = {
 }
 
 
-@rule("self-deleting-object", RuleSeverity.ADVICE, per_object=True)
+@rule("self-deleting-object", RuleSeverity.DEFAULT_ERROR, per_object=True)
 def self_deleting_object(view: ClusterView) -> Iterator[Problem]:
-    """No Job or similar object has a TTL, unless it is an Argo CD hook."""
+    """No Job or similar object that Argo CD syncs has a TTL, unless it is a hook."""
     for kind, field in _TTL_FIELDS.items():
         for identity, manifest in view.of_kinds(kind):
             has_ttl = value_at(manifest, *field.split(".")) is not None

@@ -1,6 +1,7 @@
 import pytest
 
 from charts_py.contract import labels
+from charts_py.validation.checks import registry
 from charts_py.validation.checks.severity import default_level
 
 JOB = "Job.batch novacron/migrate"
@@ -15,7 +16,7 @@ JOB = "Job.batch novacron/migrate"
         (15, {labels.HELM_HOOK: "pre-upgrade"}, False),
     ],
 )
-def test_job_with_a_ttl_is_a_warning_unless_it_is_a_hook(baseline, ttl, annotations, is_reported):
+def test_job_with_a_ttl_is_an_error_unless_it_is_a_hook(baseline, ttl, annotations, is_reported):
     metadata = {"name": "migrate", "namespace": "novacron", "annotations": annotations}
     job = {
         "apiVersion": "batch/v1",
@@ -27,4 +28,6 @@ def test_job_with_a_ttl_is_a_warning_unless_it_is_a_hook(baseline, ttl, annotati
 
     expected = [(JOB, "spec.ttlSecondsAfterFinished")] if is_reported else []
     assert baseline.locations("self-deleting-object") == expected
-    assert default_level("self-deleting-object") == "warning"
+    assert default_level("self-deleting-object") == "error"
+    without_argocd = registry.run("lab/a", baseline.objects, synced_by_argocd=False)
+    assert "self-deleting-object" not in {finding.rule for finding in without_argocd}

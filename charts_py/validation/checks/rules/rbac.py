@@ -118,7 +118,7 @@ def _granted_by(
     return granted
 
 
-@rule("command-gives-more-rights", RuleSeverity.STYLE)
+@rule("command-gives-more-rights", RuleSeverity.DEFAULT_ERROR)
 def command_gives_more_rights(view: ClusterView) -> Iterator[Problem]:
     """No user or group can escalate privileges by running commands in a pod.
 

@@ -4,7 +4,7 @@ from charts_py.contract import third_party
 from charts_py.contract.image_reference import Image
 from charts_py.fleet.check import check_document
 from charts_py.fleet.databases.catalog import load_catalog
-from charts_py.fleet.databases.warnings import database_warnings
+from charts_py.fleet.databases.problems import database_errors, database_warnings
 from charts_py.fleet.yaml_reader import read_yaml
 
 FLEET = """\
@@ -20,9 +20,13 @@ regions:
 """
 
 
-def warnings(server, configuration, region=""):
+def sources(server, configuration, region=""):
     text = FLEET % (server, configuration, region)
-    return database_warnings([check_document(read_yaml(text.encode(), "lab.yaml"), "lab")])
+    return [check_document(read_yaml(text.encode(), "lab.yaml"), "lab")]
+
+
+def problems(*arguments):
+    return database_errors(sources(*arguments)) + database_warnings(sources(*arguments))
 
 
 @pytest.mark.parametrize(
@@ -50,23 +54,23 @@ def warnings(server, configuration, region=""):
         ("redis", "save: 'no'", "pairs of seconds", "save: ''"),
     ],
 )
-def test_inherited_mistake_gets_one_warning_with_its_line_and_fix(server, wrong, message, right):
-    (warning,) = warnings(server, wrong)
-    assert warning.line == 6
-    assert message in warning.message
-    assert warnings(server, right) == []
+def test_inherited_mistake_is_reported_once_with_its_line_and_fix(server, wrong, message, right):
+    (problem,) = problems(server, wrong)
+    assert problem.line == 6
+    assert message in problem.message
+    assert problems(server, right) == []
 
 
 def test_mistake_in_a_region_is_reported_at_the_region():
-    (warning,) = warnings("redis", "hz: 10", "redis: {configuration: {hz: fast}}")
-    assert warning.line == 9
+    (problem,) = problems("redis", "hz: 10", "redis: {configuration: {hz: fast}}")
+    assert problem.line == 9
 
 
 def test_each_region_is_checked_against_its_own_memory_and_version():
-    (warning,) = warnings("redis", "maxmemory: 8gb", "redis: {resources: {requests: {cpu: 1, memory: 2Gi}}}")
-    assert "limit of 2Gi" in warning.message
-    (warning,) = warnings("postgresql", "io_workers: 4", "postgresql: {image: example.com/postgresql:17.6}")
-    assert "PostgreSQL 17 has no such parameter" in warning.message
+    (problem,) = problems("redis", "maxmemory: 8gb", "redis: {resources: {requests: {cpu: 1, memory: 2Gi}}}")
+    assert "limit of 2Gi" in problem.message
+    (problem,) = problems("postgresql", "io_workers: 4", "postgresql: {image: example.com/postgresql:17.6}")
+    assert "PostgreSQL 17 has no such parameter" in problem.message
 
 
 @pytest.mark.parametrize(
@@ -76,3 +80,23 @@ def test_default_image_is_recorded_and_an_unknown_version_is_marked(server, imag
     title = load_catalog(server, Image.parse(image).tag).title
     assert "closest" not in title, "run tools/generate_database_parameters.py with the new version"
     assert "closest" in load_catalog(server, "99.1").title
+
+
+@pytest.mark.parametrize(
+    ("server", "configuration", "image", "is_error"),
+    [
+        ("postgresql", "shared_buffers: 4Gi", "mirror.example/postgresql:17.6", True),
+        ("postgresql", "work_men: 4MB", "example.com/postgresql:99.1", False),
+        ("postgresql", "work_men: 4MB", "example.com/fork:17.6", False),
+        ("postgresql", "wal_level: minimal", "example.com/fork:99.1", True),
+        ("postgresql", "shared_buffers: 17GB", third_party.POSTGRESQL, True),
+        ("postgresql", "pgaudit.log: ddl", third_party.POSTGRESQL, True),
+        ("postgresql", "effective_cache_size: 48GB", third_party.POSTGRESQL, False),
+        ("redis", "maxmemory: 4Gi", third_party.REDIS, True),
+        ("redis", "max-memory: 1gb", "example.com/valkey:7.2.1", False),
+        ("redis", "maxmemory: 16gb", third_party.REDIS, False),
+    ],
+)
+def test_mistake_is_an_error_only_if_the_database_certainly_fails(server, configuration, image, is_error):
+    files = sources(server, "", f"{server}: {{image: '{image}', configuration: {{{configuration}}}}}")
+    assert (len(database_errors(files)), len(database_warnings(files))) == (is_error, not is_error)

@@ -1,0 +1,40 @@
+"""Report mistakes in the parameters in `postgresql.configuration` and `redis.configuration`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from charts_py.contract.region import Region
+from charts_py.fleet.check import FleetSource
+from charts_py.fleet.databases import cloudnative_pg, redis
+from charts_py.fleet.databases.catalog import Mistake
+from charts_py.fleet.merge import setting_path
+from charts_py.fleet.problem import Problem
+
+
+def database_errors(sources: Iterable[FleetSource]) -> list[Problem]:
+    """Return the parameters with which a database cannot start."""
+    return _problems(sources, fatal=True)
+
+
+def database_warnings(sources: Iterable[FleetSource]) -> list[Problem]:
+    return _problems(sources, fatal=False)
+
+
+def _problems(sources: Iterable[FleetSource], *, fatal: bool) -> list[Problem]:
+    """Return each problem once, even if several regions inherit the parameter."""
+    problems: list[Problem] = []
+    for file in sources:
+        for region in file.environment.regions:
+            for key, mistake in _mistakes(region):
+                if mistake.is_fatal == fatal:
+                    path = setting_path(file.root, region.position, (key, "configuration", mistake.name))
+                    problems.append(file.problem(path, mistake.message))
+    return list(dict.fromkeys(problems))
+
+
+def _mistakes(region: Region) -> Iterator[tuple[str, Mistake]]:
+    if region.postgresql and region.postgresql.configuration:
+        yield from (("postgresql", each) for each in cloudnative_pg.mistakes(region.postgresql))
+    if region.redis and region.redis.configuration:
+        yield from (("redis", each) for each in redis.mistakes(region.redis))

@@ -1,0 +1,45 @@
+import pytest
+
+from charts_py.contract.settings.databases import Postgresql
+from charts_py.contract.settings.platform import Backup, Bucket
+from charts_py.resources.postgresql import postgresql
+from tests.fakes.reviewed_change import REGION, manifest, ratings
+from tests.lab import lab
+
+DELETED, CHANGED = {"danger data-deleted"}, {"warning backups-kept-differently"}
+
+
+def object_store(policy):
+    spec = {"retentionPolicy": policy} if policy else {}
+    return manifest("ObjectStore.barmancloud.cnpg.io", "archive", {"spec": spec})
+
+
+def cluster(policy):
+    backup = {"barmanObjectStore": {"destinationPath": "s3://shop"}, **object_store(policy)["spec"]}
+    return manifest("Cluster.postgresql.cnpg.io", "shop", {"spec": {"backup": backup}})
+
+
+@pytest.mark.parametrize("archive", [object_store, cluster])
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ("30d", "4w", DELETED),
+        (None, "12m", DELETED),
+        ("30d", "1m", CHANGED),
+        ("30d", None, CHANGED),
+    ],
+)
+def test_shorter_retention_of_a_postgresql_archive_deletes_data(archive, old, new, expected):
+    assert ratings([archive(old)], [archive(new)]) == expected
+
+
+def test_retention_of_a_first_archive_deletes_nothing():
+    assert ratings([manifest("Cluster.postgresql.cnpg.io", "shop", "spec: {}")], [cluster("7d")]) == CHANGED
+
+
+def test_end_of_a_recovery_resumes_the_retention_without_a_danger():
+    def core(recovering):
+        backup = Backup(enabled=True, bucket=Bucket(name="backups", region="one"), recovering=recovering)
+        return {f"{REGION}/core": postgresql.manifests(lab(backup=backup, postgresql=Postgresql()))}
+
+    assert ratings(core(True), core(None), "ObjectStore") == CHANGED
