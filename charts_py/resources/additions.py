@@ -9,7 +9,7 @@ from functools import reduce
 from typing import Any, Final
 
 from charts_py.contract import names
-from charts_py.contract.accessors import value_at
+from charts_py.contract.accessors import mapping, value_at
 from charts_py.contract.deletion_protection import with_confirmed_deletion, with_ignored_removal
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
@@ -17,6 +17,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.repository import USER_COMPONENT
 from charts_py.contract.settings.additions import Additions, PodAdditions, patch_keys
 from charts_py.resources.nodes import lost_node
+from charts_py.resources.nodes.affinity import combined
 from charts_py.resources.patch import DIRECTIVE, patched
 from charts_py.resources.pods import variables as env_variables
 from charts_py.resources.precedence import Neighbors, gaps, neighbors_by_namespace
@@ -39,6 +40,7 @@ _POD_TEMPLATE_PATHS: Final = (
     ("spec", "jobTemplate", "spec", "template"),
 )
 
+_REDIS_ROLES: Final = ("redisLeader", "redisFollower")
 _CLOUDNATIVEPG_AFFINITY_KEYS: Final = {
     "podAffinity": "additionalPodAffinity",
     "podAntiAffinity": "additionalPodAntiAffinity",
@@ -179,9 +181,18 @@ def _defaults(region: Region, manifest: Manifest, *, user: bool) -> Iterator[dic
             if tolerations := [dict(each) for layer in layers for each in layer.tolerations]:
                 present = () if user else spec.get("tolerations", ())
                 change["spec"]["tolerations"] = lost_node.merge_tolerations(present, tolerations)
+            if not user:
+                _keep_own_affinity(spec, change["spec"])
             yield _without_empty(_nest_under(path, change))
     if spec_patch := _custom_resource_patch(identity, pods):
+        for role in () if user else spec_patch.keys() & _REDIS_ROLES:
+            _keep_own_affinity(mapping(manifest, "spec", role), spec_patch[role])
         yield _without_empty({"spec": spec_patch})
+
+
+def _keep_own_affinity(spec: Mapping[str, Any], change: dict[str, Any]) -> None:
+    if added := mapping(change, "affinity"):
+        change["affinity"] = combined(mapping(spec, "affinity"), added)
 
 
 def _custom_resource_patch(identity: ObjectId, pods: PodAdditions) -> dict[str, Any]:
@@ -199,8 +210,7 @@ def _custom_resource_patch(identity: ObjectId, pods: PodAdditions) -> dict[str, 
         return {
             "kubernetesConfig": {"imagePullSecrets": secrets},
             "env": variables,
-            "redisLeader": role,
-            "redisFollower": role,
+            **{name: dict(role) for name in _REDIS_ROLES},
         }
     if qualified_kind(identity) == "OpenTelemetryCollector.opentelemetry.io":
         annotations = dict(pods.annotations)
