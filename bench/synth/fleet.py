@@ -20,7 +20,7 @@ FILE: Final = "fleet/production.yaml"
 def write_fleet(regions: int | None, target: Path, source: Path = CHECKOUT) -> None:
     """Write the example fleet of `source` to `target`, either unchanged or scaled to `regions` regions.
 
-    Scaling repeats the original regions. Each repetition gets unique names, hosts and buckets.
+    Scaling repeats the original regions. Each repetition gets unique names, hosts, buckets and health checks.
     """
     text = (source / FILE).read_text()
     if regions is not None:
@@ -51,8 +51,12 @@ def _renamed(region: dict[str, Any], regions: list[dict[str, Any]], number: int)
     text = json.dumps(region)
     for other in regions:
         text = text.replace(other["name"], f"{other['name']}-{number}")
+    copy = json.loads(text)
+    shared = copy.get("dns", {}).get("shared") or {}
+    if "healthCheck" in shared:
+        shared["healthCheck"] = f"{number:08x}{shared['healthCheck'][8:]}"
     # The secrets stay in the AWS region that the original name refers to.
-    return {"secrets": {"aws": {"region": region["name"]}}, **json.loads(text)}
+    return {"secrets": {"aws": {"region": region["name"]}}, **copy}
 
 
 def make_checkout(root: Path, source: Path = CHECKOUT) -> None:

@@ -26,6 +26,10 @@ from tests.platform.bare.fleet import ENVIRONMENT, Fleet, merged
 _GUIDE: Final = "dns"
 _ZONE: Final = "novacron.example"
 _US, _EU = "us-east-1", "eu-west-1"
+_HEALTH_CHECKS: Final = {
+    _US: "0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c01",
+    _EU: "0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c02",
+}
 _KINDS: Final = ("Namespace", "Service", "Gateway", "DNSEndpoint")
 
 _Records = dict[tuple[str, str], list[str]]
@@ -140,7 +144,9 @@ def _region(name: str, **shared: object) -> Object:
     """Return the guide's region with its shared name, under this name."""
     (own_names,) = guides.settings(_GUIDE, "provider: route53")["regions"]
     (shared_name,) = guides.settings(_GUIDE, "healthCheck:")["regions"]
-    region = merged(own_names, shared_name, {"dns": {"shared": shared}})
+    region = merged(
+        own_names, shared_name, {"dns": {"shared": {"healthCheck": _HEALTH_CHECKS[name], **shared}}}
+    )
     renamed: Object = json.loads(json.dumps(region).replace(_US, name))
     return renamed
 
@@ -162,7 +168,7 @@ def _routing(regions: _Regions) -> dict[str, dict[str, str]]:
             routing[region] = {entry["name"]: entry["value"] for entry in endpoint["providerSpecific"]}
             check_equal(
                 f"the health check of {region}",
-                _region(_US)["dns"]["shared"]["healthCheck"],
+                _HEALTH_CHECKS[region],
                 routing[region].pop("aws/health-check-id"),
             )
     return routing
