@@ -6,7 +6,6 @@ A verdict is the effect and risks of the change to one object. If several fleet 
 
 from __future__ import annotations
 
-import datetime
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -32,7 +31,6 @@ from charts_py.contract.repository import (
     OVERRIDES,
     containing_layer_directory,
 )
-from charts_py.contract.waivers import utc_today
 from charts_py.fleet.raw_file import RawFleetFile, read_raw_fleet_file
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.git import file_at, read_at_commit, read_file
@@ -144,20 +142,6 @@ class Sources:
             file = self.fleet_file(path.stem)
             waivers[path.stem] = file.waivers if file else ()
         return waivers
-
-    @cached_property
-    def waiver_date(self) -> datetime.date:
-        """The date on which a waiver must be valid. For a change of overrides, that is the last other merge.
-
-        An older waiver stays expired, because it could accept a danger that the override causes.
-        """
-        today = utc_today()
-        if not self.edits_overrides:
-            return today
-
-        from charts_py.generated_files.override_change import date_before_overrides
-
-        return min(today, date_before_overrides(self._root, self._base) or today)
 
     @cached_property
     def edits_overrides(self) -> bool:

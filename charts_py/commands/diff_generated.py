@@ -7,6 +7,7 @@ from pathlib import Path
 
 from charts_py.causes.verdicts import Sources
 from charts_py.commands.diff_waivers import waive_fleet_risk, waive_fleet_risks
+from charts_py.contract.waivers import utc_today
 from charts_py.generated_files.destination_files import read_destinations, with_moved_files
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
@@ -41,7 +42,7 @@ def review_generated(
     takeovers: Mapping[LiveKey, Takeover],
 ) -> Report:
     """Return the verdicts with their causes. A fleet without overrides reads no other commit than `base`."""
-    contexts = FleetContexts(root, sources.waiver_date).of_regions
+    contexts = FleetContexts(root, utc_today()).of_regions
     manifests = with_moved_files(root, files, destinations)
 
     if _has_overrides(destinations, sources):
@@ -81,4 +82,4 @@ def argocd_setting_risks(sources: Sources) -> Iterator[Risk]:
 
             for find_risks in (weakened_project_risks, weakened_rollout_risks):
                 for risk in find_risks(fleet.environment, fleet.old_settings, fleet.new_settings):
-                    yield waive_fleet_risk(risk, fleet.environment, sources.waivers(), sources.waiver_date)
+                    yield waive_fleet_risk(risk, fleet.environment, sources.waivers(), utc_today())

@@ -8,13 +8,14 @@ from pathlib import Path
 from typing import Any
 
 from charts_py.causes.verdicts import Sources
-from charts_py.commands.diff_waivers import expired_waiver_notes, waive_fleet_risk, waive_fleet_risks
+from charts_py.commands.diff_waivers import waive_fleet_risk, waive_fleet_risks
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, layer_directory
 from charts_py.contract.settings.delivery import ArgoCd
+from charts_py.contract.waivers import utc_today
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.inputs.git import existing_commits, shallow_advice
@@ -79,7 +80,6 @@ def review_with_overrides(
         not_evaluated=list(_missing_history(root, transitions.values())),
         risks=[*waive_fleet_risks(access, sources), *_override_risks(remaining, impacts, sources)],
         notes=[
-            *expired_waiver_notes(sources.waivers(), sources.waiver_date),
             *messages.hold_notes(remaining.values()),
             *messages.kept_notes(kept_from),
             *unchanged_image_notes(applied, tree),
@@ -207,7 +207,7 @@ def _override_risks(
     edited = [transitions[directory] for directory in impacts]
     for environment, group in group_by(edited, lambda each: each.place.environment).items():
         for risk in messages.override_risks(group, impacts):
-            yield waive_fleet_risk(risk, environment, sources.waivers(), sources.waiver_date)
+            yield waive_fleet_risk(risk, environment, sources.waivers(), utc_today())
 
 
 def _missing_history(root: Path, transitions: Iterable[Transition]) -> Iterator[NotEvaluated]:

@@ -47,21 +47,8 @@ def waive_fleet_risks(risks: Mapping[str, Sequence[Risk]], sources: Sources) -> 
     waived = []
     for environment, own_risks in risks.items():
         for risk in own_risks:
-            waived.append(waive_fleet_risk(risk, environment, sources.waivers(), sources.waiver_date))
+            waived.append(waive_fleet_risk(risk, environment, sources.waivers(), utc_today()))
     return waived
-
-
-def expired_waiver_notes(waivers: Waivers, waiver_date: datetime.date) -> list[str]:
-    """Return a note for each waiver that applies only because `waiver_date` is in the past."""
-    notes = []
-    for environment, entries in sorted(waivers.items()):
-        for waiver in map(read_waiver, entries):
-            if waiver.is_expired(utc_today()) and not waiver.is_expired(waiver_date):
-                notes.append(
-                    f"The waiver of {waiver.rule} for {waiver.object} in fleet/{environment}.yaml expired on "
-                    f"{waiver.expires}. It still applies, because only overrides have changed since then."
-                )
-    return notes
 
 
 def _affected_environments(verdict: Verdict) -> set[str]:

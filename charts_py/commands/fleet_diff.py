@@ -12,6 +12,7 @@ from charts_py.contract import path_checks
 from charts_py.contract.accessors import text
 from charts_py.contract.repository import APP, GENERATED
 from charts_py.contract.risks import RiskRule
+from charts_py.contract.waivers import utc_today
 from charts_py.generated_files.git_tree import ChangedFile, GitComparison
 from charts_py.inputs.git import resolve_base
 from charts_py.review.model import NotEvaluated, Report, Risk, Verdict
@@ -78,7 +79,7 @@ def build_report(
     images = review_new_images(root, base, verdicts, edited, destinations.after.deployed)
     verdicts = list(images.verdicts)
     waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
-    verdicts = [apply_waivers(verdict, waivers, sources.waiver_date) for verdict in verdicts]
+    verdicts = [apply_waivers(verdict, waivers, utc_today()) for verdict in verdicts]
 
     unused_inputs = _review_kustomizations(root, base, sources, fetch=fetch)
     app_risks = _app_file_risks(root, base, comparison.paths, sources)

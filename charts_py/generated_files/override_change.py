@@ -1,4 +1,4 @@
-"""Recognize a change that only sets or removes overrides. No expired waiver may block such a change.
+"""Recognize a change that only sets or removes overrides. No expired waiver may fail its synth.
 
 It can also contain the files that synth generates, and waivers for its own risks. The whole Git repository
 counts, because an app can read any file, and because each fleet's pipeline runs for every pull request.
@@ -44,7 +44,7 @@ def validation_date(root: Path, environments: Sequence[Environment], today: date
 
     try:
         base = os.environ.get(BASE_VARIABLE) or _merge_base(root, environments)
-        return datetime.date.min if date_before_overrides(root, base) else today
+        return datetime.date.min if _changes_only_overrides(root, base) else today
     except UserError:  # Without a Git history, there is no change to recognize.
         return today
 
@@ -57,25 +57,21 @@ def _merge_base(root: Path, environments: Sequence[Environment]) -> str:
     return git.newest_merged_commit(root, refs, git.existing_commits(root, ["HEAD", "MERGE_HEAD"])) or "HEAD"
 
 
-def date_before_overrides(root: Path, base: str) -> datetime.date | None:
-    """Return the date of the last other change, or None unless only overrides have changed since `base`.
+def _changes_only_overrides(root: Path, base: str) -> bool:
+    """Return whether only overrides have changed since `base`.
 
     If nothing has changed since `base`, as after a merge, the commits before it decide.
     """
     top = git.find_git_root(root)
     if top is None:
-        return None
+        return False
 
-    options = ("--first-parent", "--timestamp", f"--max-count={_MAX_COMMITS}", "--end-of-options")
-    date = None
-    for line in git.git_output(top, "rev-list", *options, base, "--").splitlines():
-        seconds, commit = line.split()
+    options = ("--first-parent", f"--max-count={_MAX_COMMITS}", "--end-of-options")
+    for commit in git.git_output(top, "rev-list", *options, base, "--").splitlines():
         edit = _edit_since(top, commit)
-        if edit is _Edit.OTHER:
-            break
-        if date or edit is _Edit.OVERRIDE:
-            date = datetime.datetime.fromtimestamp(int(seconds), datetime.UTC).date()
-    return date
+        if edit is not _Edit.ACCOMPANYING:
+            return edit is _Edit.OVERRIDE
+    return False
 
 
 def _edit_since(top: Path, commit: str) -> _Edit:

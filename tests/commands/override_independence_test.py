@@ -140,17 +140,16 @@ def test_override_passes_in_both_fleets_of_a_repository_that_tracks_their_state(
     assert TOLERATED in novacron_output(second, "synth", "--check")
 
 
-@pytest.mark.parametrize(("last_merge", "code"), [("2020-01-01", 0), ("2020-01-02", 1)])
-def test_waiver_of_a_danger_counts_if_it_was_valid_at_the_last_merge(tmp_path, monkeypatch, last_merge, code):
+def test_expired_waiver_accepts_no_danger_of_an_override(tmp_path, monkeypatch):
     fleet = OverriddenFleet.with_layout(tmp_path)
     fleet.add_waiver("data-deleted", "PersistentVolumeClaim shop/uploads", "2020-01-01")
-    monkeypatch.setenv("GIT_COMMITTER_DATE", f"{last_merge}T12:00:00Z")
+    monkeypatch.setenv("GIT_COMMITTER_DATE", "2020-01-01T12:00:00Z")  # The waiver was valid at this merge.
     fleet.release(shop=[settings(1), VOLUME])
 
     fleet.run_override("--commit=HEAD^")
-    assert (TOLERATED in str(fleet.report(code=code)["notes"])) == (code == 0)
-    fleet.set_objects(payments=[settings(2, "payments")])
     fleet.report(code=1)
+    fleet.add_waiver("data-deleted", "PersistentVolumeClaim shop/uploads", "2999-01-01")
+    fleet.report(code=0)
 
 
 def test_overrides_work_in_the_clone_of_an_outdated_fork(tmp_path):

@@ -353,5 +353,4 @@ def test_expired_waiver_does_not_block_an_override_or_its_merge(top, runner):
     fleet.commit()
 
     assert results(runner) == ["success", "success"]
-    assert "expired on 2020-01-01" in runner.comments[-1]["body"]
     assert runner.run("push")["manifests"].result == "success"
