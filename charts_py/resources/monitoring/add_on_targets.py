@@ -14,7 +14,6 @@ from charts_py.resources.monitoring import gateway_metrics
 
 CERT_MANAGER_JOB: Final = f"{names.PRODUCT}-cert-manager"
 EXTERNAL_SECRETS_JOB: Final = f"{names.PRODUCT}-external-secrets"
-JOBS: Final = (gateway_metrics.JOB, CERT_MANAGER_JOB, EXTERNAL_SECRETS_JOB)
 
 CERTIFICATE_EXPIRY: Final = "certmanager_certificate_expiration_timestamp_seconds"
 EXTERNAL_SECRET_CONDITION: Final = "externalsecret_status_condition"
@@ -47,7 +46,7 @@ def _gateway(region: Region) -> Target:
         job=gateway_metrics.JOB,
         namespace=names.ISTIO_NAMESPACE,
         pod_labels={"istio": region.service_mesh.gateway},
-        port="http-envoy-prom",
+        port=gateway_metrics.PORT,
         path="/stats/prometheus",
         metric_relabelings=gateway_metrics.metric_relabelings(region),
     )

@@ -20,6 +20,7 @@ from charts_py.contract.region import Region
 from charts_py.resources.monitoring.promql import select
 
 JOB: Final = f"{names.PRODUCT}-gateway"
+PORT: Final = "http-envoy-prom"
 
 RESPONSES: Final = "novacron_gateway_responses_total"
 REPORTING: Final = "novacron_gateway_reporting"

@@ -7,8 +7,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from charts_py.contract.external import ExternalObject
     from charts_py.contract.manifest import ObjectId
     from charts_py.validation.finding import Finding
@@ -20,8 +18,8 @@ class ValidationContext:
     """The objects that exist although no manifest defines them."""
     schema_version: str = ""
     """The Kubernetes version for the schema check. Without it, schemas are not checked."""
-    fleet_schemas: Path | None = None
-    """A fleet's `schemas/`. Synth enforces its schemas, except for the list keys of custom resources."""
+    synth_checks_schemas: bool = False
+    """Whether these are a fleet's generated objects, which synth writes only if they match their schemas."""
     is_accepted: Callable[[Finding], bool] = lambda finding: False
     """Returns whether the user has waived or ignored a finding."""
     unread_namespaces: Collection[str] = ()

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cache
-from pathlib import Path
 from typing import Final, NamedTuple
 
 from charts_py.contract.accessors import text
@@ -15,7 +13,6 @@ from charts_py.contract.argocd import objects as argo
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.cluster_change import ClusterChange
@@ -26,7 +23,7 @@ from charts_py.validation.checks.memo import Memo
 from charts_py.validation.checks.rule import Rule, RuleSeverity
 from charts_py.validation.finding import Finding
 from charts_py.validation.schemas import bundled
-from charts_py.validation.schemas.check import RULE_FIELD, RULE_MISSING, SchemaCheck
+from charts_py.validation.schemas.check import RULE_MISSING, SchemaCheck
 from charts_py.validation.schemas.structural import SchemaError
 
 _OTHER_FAULTS: Final = frozenset(
@@ -203,19 +200,8 @@ class ValidatedChange:
 def check_schemas(
     objects: Objects, crds: Sequence[Manifest], context: ValidationContext
 ) -> Iterator[Finding]:
-    if not context.schema_version:
-        return
-    if context.fleet_schemas is None:
+    if context.schema_version and not context.synth_checks_schemas:
         yield from _check_all_fields(objects, crds, context.schema_version)
-        return
-
-    custom = [manifest for identity, manifest in objects.items() if not is_built_in(identity.group)]
-    if custom:
-        with suppress(UserError):  # Synth fails for an invalid schema.
-            findings = _schema_check(context.fleet_schemas).run("", context.schema_version, [*crds, *custom])
-            yield from (
-                finding for finding in findings if finding.rule == RULE_FIELD and finding.object in objects
-            )
 
 
 def _check_all_fields(objects: Objects, crds: Sequence[Manifest], version: str) -> Iterator[Finding]:
@@ -266,5 +252,5 @@ def _applied_objects(cluster: ClusterChange) -> dict[ObjectId, Manifest]:
 
 
 @cache
-def _schema_check(directory: Path = bundled.SCHEMAS) -> SchemaCheck:
-    return SchemaCheck(directory)
+def _schema_check() -> SchemaCheck:
+    return SchemaCheck(bundled.SCHEMAS)

@@ -8,7 +8,7 @@ from functools import cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from charts_py.contract.repository import ARGOCD, SCHEMAS
+from charts_py.contract.repository import ARGOCD
 from charts_py.contract.waivers import find_waiver
 from charts_py.fleet.problem import FleetError
 from charts_py.generated_files.access_grants import recorded_grants
@@ -57,7 +57,7 @@ class FleetContexts:
         return ValidationContext(
             external=external,
             schema_version=version,
-            fleet_schemas=self._root / SCHEMAS,
+            synth_checks_schemas=True,
             is_accepted=lambda finding: any(accepts(finding) for accepts in acceptors),
         )
 

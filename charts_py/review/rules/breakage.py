@@ -9,12 +9,11 @@ from charts_py.contract.image_reference import VALID_REFERENCE
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.review.breakage.substitutions import has_substitution
-from charts_py.review.breakage.triggers import is_routine, needs_validation
+from charts_py.review.breakage.triggers import needs_validation
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import Effect, ObjectReview, Risk
 from charts_py.review.rule_registry import on_apply, on_prune
 from charts_py.validation.checks.pods import pod_template
-from charts_py.validation.finding import Finding
 
 
 @on_apply
@@ -34,23 +33,6 @@ def _risks_by_culprit(cluster: ClusterChange) -> Mapping[ObjectId, Sequence[Risk
     from charts_py.review.breakage.rating import risks_by_culprit
 
     return risks_by_culprit(ValidatedChange(cluster, context))
-
-
-@on_apply
-def built_in_object_gets_invalid_field(review: ObjectReview) -> Iterator[Risk]:
-    """Synth only warns about this rule, so a patch can make one of NovaCron's own objects invalid."""
-    if not review.built_in or review.new is None or review.changes_only_metadata or is_routine(review):
-        return
-    from charts_py.validation.fields.kinds import invalid_fields
-
-    for invalid in invalid_fields(review.object, review.new):
-        if review.old is None or invalid not in invalid_fields(review.object, review.old):
-            from charts_py.review.breakage.rating import finding_risk
-
-            finding = Finding("field-invalid", "", review.object, *invalid)
-            context = review.region_objects.validation_context()
-            if context is not None and not context.is_accepted(finding):
-                yield finding_risk(RiskRule.OBJECT_REFUSED, finding, review.object)
 
 
 @on_apply

@@ -8,7 +8,6 @@ from typing import Final
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.checks import CHECKS, Checks, Level
-from charts_py.resources.monitoring import add_on_targets
 from charts_py.validation.checks.registry import INVALID_SETTING, RULES_BY_ID
 from charts_py.validation.checks.rule import RuleSeverity, suggest
 from charts_py.validation.finding import Finding
@@ -33,15 +32,8 @@ def assign_severity(
     for finding in findings:
         if finding.object in user_objects or finding.rule in _ADVICE:
             finding = replace(finding, severity=_level(finding.rule, checks.of_chart(finding.chart)))
-        if finding.severity == "error" and _is_port_of_an_add_on(finding):
-            finding = replace(finding, severity="warning")
         rated.append(finding)
     return rated
-
-
-def _is_port_of_an_add_on(finding: Finding) -> bool:
-    """The user installs these add-ons, and an Istio gateway gets its port only when the proxy is injected."""
-    return finding.rule == "monitor-port-missing" and finding.object.name in add_on_targets.JOBS
 
 
 def _level(rule: str, checks: Checks) -> Level:

@@ -1,6 +1,8 @@
 import pytest
 
 from charts_py.contract.settings.checks import ChartChecks, Checks
+from charts_py.validation.checks.cluster_view import ClusterView
+from charts_py.validation.checks.rules.monitoring import monitor_port_missing
 from charts_py.validation.checks.severity import assign_severity, invalid_settings
 from charts_py.validation.checks.waivers import parse_object_id
 from charts_py.validation.finding import Finding
@@ -69,10 +71,16 @@ def test_unknown_rule_of_a_chart_is_an_error() -> None:
     assert [finding.object.name for finding in invalid_settings("lab/a", checks)] == ["request-missing"]
 
 
-@pytest.mark.parametrize("rule", ["field-invalid", "route-backend-missing"])
-def test_rule_that_is_newer_than_a_strict_fleet_only_warns(rule: str) -> None:
+@pytest.mark.parametrize(
+    ("rule", "checks", "severity"),
+    [
+        ("field-invalid", Checks(style="ignore", rules={"field-invalid": "ignore"}), "error"),
+        ("route-backend-missing", Checks(style="error"), "warning"),
+    ],
+)
+def test_refusal_and_advice_have_one_severity_for_all_objects(rule, checks, severity):
     findings = [Finding(rule, "lab/a", item, "", "") for item in (WEB, API)]
-    assert {each.severity for each in assign_severity(findings, Checks(style="error"), {WEB})} == {"warning"}
+    assert {each.severity for each in assign_severity(findings, checks, {WEB})} == {severity}
 
 
 @pytest.mark.parametrize("section", ["requests", "limits"])
@@ -83,11 +91,20 @@ def test_quota_exceeded_by_stated_or_defaulted_requests_is_an_error(baseline, se
     assert [each.severity for each in findings if each.rule == "quota-too-small"] == ["error"]
 
 
-@pytest.mark.parametrize(
-    ("name", "severity"),
-    [("gateway", "warning"), ("cert-manager", "warning"), ("external-secrets", "warning"), ("api", "error")],
-)
-def test_missing_metrics_port_of_a_self_installed_add_on_is_a_warning(name, severity):
-    monitor = parse_object_id(f"PodMonitor.monitoring.coreos.com monitoring/novacron-{name}")
-    finding = Finding("monitor-port-missing", "lab/a", monitor, "", "")
-    assert assign_severity([finding], Checks(), ())[0].severity == severity
+@pytest.mark.parametrize(("image", "severities"), [("auto", []), ("example.com/proxy:1", ["error"])])
+def test_gateway_without_its_metrics_port_is_an_error_unless_istio_injects_it(image, severities):
+    pod = {"metadata": {"labels": {"istio": "ingressgateway"}}, "spec": {"containers": [{"image": image}]}}
+    monitor = {
+        "selector": {"matchLabels": {"istio": "ingressgateway"}},
+        "podMetricsEndpoints": [{"port": "http-envoy-prom"}],
+    }
+    objects = [
+        (parse_object_id("Deployment.apps istio-system/gateway"), {"spec": {"template": pod}}),
+        (
+            parse_object_id("PodMonitor.monitoring.coreos.com istio-system/novacron-gateway"),
+            {"spec": monitor},
+        ),
+    ]
+    problems = monitor_port_missing.check(ClusterView(objects, [], "1.36"))
+    findings = [Finding(monitor_port_missing.id, "lab/a", *problem) for problem in problems]
+    assert [each.severity for each in assign_severity(findings, Checks(), ())] == severities

@@ -128,7 +128,7 @@ def admission_policy_missing(view: ClusterView) -> Iterator[Problem]:
                 yield identity, "metadata.name", message
 
 
-@rule(RULE_FIELD, RuleSeverity.ADVICE, refused=True, per_object=True)
+@rule(RULE_FIELD, RuleSeverity.ERROR, refused=True, per_object=True)
 def field_invalid(view: ClusterView) -> Iterator[Problem]:
     """No field has a value, a conflict or a repeated list key that the API server refuses."""
     for identity, manifest in view.objects:

@@ -13,8 +13,10 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.processes.exporters import EXPORTERS
 from charts_py.contract.processes.metrics import METRICS
 from charts_py.inputs.documents import parse_json
+from charts_py.resources.monitoring import gateway_metrics
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.label_index import LabelIndex
+from charts_py.validation.checks.pods import PodTemplate
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule, suggest
 
 POD_MONITOR, SERVICE_MONITOR = "PodMonitor.monitoring.coreos.com", "ServiceMonitor.monitoring.coreos.com"
@@ -43,10 +45,7 @@ def monitor_port_missing(view: ClusterView) -> Iterator[Problem]:
         namespaces = _monitored_namespaces(view, identity, manifest)
         if identity.kind == "PodMonitor":
             path = "spec.podMetricsEndpoints[].port"
-            targets = [
-                (pod.owner, [name for name, _, _ in pod.ports])
-                for pod in view.matching_pods(selector, namespaces)
-            ]
+            targets = [(pod.owner, _port_names(pod)) for pod in view.matching_pods(selector, namespaces)]
         else:
             path = "spec.endpoints[].port"
             targets = [
@@ -60,6 +59,13 @@ def monitor_port_missing(view: ClusterView) -> Iterator[Problem]:
                         f"{owner} has no port named {port!r}{suggest(port, ports)}. Use a declared name."
                     )
                     yield identity, field, message
+
+
+def _port_names(pod: PodTemplate) -> list[str]:
+    declared = [name for name, _, _ in pod.ports]
+    # Istio replaces the image `auto` with its proxy, and adds the proxy's metrics port.
+    is_injected = any(text(container.spec, "image") == "auto" for container in pod.containers)
+    return [*declared, gateway_metrics.PORT] if is_injected else declared
 
 
 def _monitored_namespaces(view: ClusterView, identity: ObjectId, manifest: Manifest) -> list[str]:
