@@ -20,6 +20,7 @@ from charts_py.contract import names
 from charts_py.contract.settings.platform import Dashboards, Monitoring, Prices
 from charts_py.resources.dashboards import config_maps
 from charts_py.resources.monitoring import monitoring
+from charts_py.resources.monitoring.service_levels import remaining_api_budget
 from dwcp_runtime.consensus.conftest import LAB_METRICS_PORT
 from tests import worker
 from tests.dwcp.proxy import Proxy, proxied
@@ -156,7 +157,8 @@ def observe(lab: CertifiedLab, root: Path, proxy: Proxy, others: dict[str, dict[
             number = sum(map(len, targets.values()))
             wait_until("every target is up", lambda: len(prometheus.query("up == 1")) == number)
             real_region.request_json(f"{lab.agent_url(0)}/v1/snapshots", {})
-            pending = list(panel_queries())
+            (budget,) = (each for each in panel_queries() if each.expression == remaining_api_budget())
+            pending = [each for each in panel_queries() if each != budget]
             deadline = time.monotonic() + real_region.TIMEOUT_SECONDS
             number = 0
             while pending and time.monotonic() < deadline:
@@ -167,6 +169,7 @@ def observe(lab: CertifiedLab, root: Path, proxy: Proxy, others: dict[str, dict[
                 number += 1
                 pending = [each for each in pending if not has_data(each, prometheus, started_at)]
             assert not pending, "\n".join(map(str, pending)) + processes.log()[-2000:]
+            assert not has_data(budget, prometheus, started_at), "the error budget needs 30 days of data"
             check_costs(prometheus)
 
 

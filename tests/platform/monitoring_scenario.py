@@ -280,7 +280,8 @@ def _check_queries(kubectl: Kubectl) -> None:
         has_data = PROMETHEUS.get("query_range", query=query, start=now - 600, end=now, step=10)["result"]
         if not has_data and not monitoring_metrics.absent_series(PROMETHEUS, [query]):
             empty_panels.append(title)
-    check_equal("panels without data", [], empty_panels)
+    needs_a_month = "NovaCron: API / Error budget remaining (30 days) / remaining"
+    check_equal("panels without data", [needs_a_month], empty_panels)
 
 
 def _wait_for_notification(webhook: Webhook, find: Callable[[], Result | None]) -> Result:

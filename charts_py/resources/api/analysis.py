@@ -1,4 +1,8 @@
-"""Define the checks by which Argo Rollouts compares a new API version with the stable one."""
+"""Define the checks by which Argo Rollouts compares a new API version with the stable one.
+
+For Argo Rollouts, an empty result is an error, which it repeats, and NaN is a failed measurement. A check
+passes without requests only if Prometheus has the counters that would show them.
+"""
 
 from __future__ import annotations
 
@@ -37,6 +41,16 @@ _NEW_PODS: Final = f"{_ALL_PODS}, pod=~{_NEW_POD_NAMES}"
 _STABLE_PODS: Final = f"{_ALL_PODS}, pod!~{_NEW_POD_NAMES}"
 _GATEWAY_UP: Final = select("up", f'job="{gateway_metrics.JOB}"')
 _GATEWAY_WAS_SCRAPED: Final = f"{_GATEWAY_UP} offset {WINDOW} == 1"
+_GATEWAY_OBSERVED: Final = (
+    f"count({_GATEWAY_UP} == 1 and {_GATEWAY_WAS_SCRAPED} and on (pod) {gateway_metrics.REPORTING})"
+)
+"""Has a result if a gateway pod counts responses, and was scraped at both ends of the window."""
+
+_MAX_MISSED_REQUESTS: Final = 100
+"""A canary's share of 10% misses 100 requests in a row once in 37,000 times."""
+
+_BEFORE_SWITCH: Final = "10m"
+"""Reaches back to before a blue-green switch, even from the last measurement."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -47,7 +61,7 @@ class Check:
     value: str
     """The query for the measured value. Without requests, it has no result, which counts as 0."""
     has_data: str
-    """A query that has a result only if Prometheus has observed the whole window."""
+    """A query that has a result only if Prometheus has the check's metrics for the whole window."""
     limit: float = service_levels.MAX_ERROR_RATE
     tolerated_failures: int = 1
 
@@ -66,12 +80,21 @@ class _Requests:
 
 
 def checks(region: Region) -> list[Check]:
-    observed = _observed(_NEW_PODS)
+    has_requests = _new_pods_export(metrics.HTTP_REQUESTS.name)
     result = [
-        Check(name="error-rate", value=_compare_pods(_own_errors), has_data=observed),
-        Check(name="slow-requests", value=_compare_pods(_slow_requests), has_data=observed),
+        Check(name="error-rate", value=_compare_pods(_own_errors), has_data=has_requests),
+        Check(
+            name="slow-requests",
+            value=_compare_pods(_slow_requests),
+            has_data=_new_pods_export(metrics.HTTP_DURATION.buckets, 'le="+Inf"'),
+        ),
         # Prometheus can miss both the start and the end of an outage of the store.
-        Check(name="store-error-rate", value=_store_error_rate(), has_data=observed, tolerated_failures=2),
+        Check(
+            name="store-error-rate",
+            value=_store_error_rate(),
+            has_data=f"{has_requests} and count({select(metrics.STORE_UNAVAILABLE.name, _NEW_PODS)})",
+            tolerated_failures=2,
+        ),
         # If only the new pods have no data, they are at fault, and waiting would not help.
         Check(
             name="scraped-pods",
@@ -80,18 +103,27 @@ def checks(region: Region) -> list[Check]:
             limit=0,
         ),
     ]
-    if not gateway_metrics.is_scraped(region):
-        return result
-    observed = f"{observed} unless on () ({_gateway_has_gap()})"
+    has_gateway = gateway_metrics.is_scraped(region)
+    has_gateway_data = f"{has_requests} and {_GATEWAY_OBSERVED}"
     if region.api.strategy == "blueGreen":
-        return [*result, Check(name="gateway-error-rate", value=_unanswered_rate(), has_data=observed)]
-    canary, stable = _gateway_errors(names.API_CANARY), _gateway_errors(names.API)
-    return [
-        *result,
-        Check(name="gateway-error-rate", value=_excess_rate(canary, stable), has_data=observed),
-        # A share of 10% misses 100 requests in a row once in 37,000 times.
-        Check(name="canary-unreached", value=_requests_while_canary_has_none(), has_data=observed, limit=100),
-    ]
+        gateway_errors = _unanswered_rate()
+        missed = _requests_before_unused_version()
+        result.append(
+            Check(name="version-unreached", value=missed, has_data=has_requests, limit=_MAX_MISSED_REQUESTS)
+        )
+    else:
+        gateway_errors = _excess_rate(_gateway_errors(names.API_CANARY), _gateway_errors(names.API))
+        result.append(
+            Check(
+                name="canary-unreached",
+                value=_requests_while_canary_has_none(has_gateway=has_gateway),
+                has_data=has_gateway_data if has_gateway else has_requests,
+                limit=_MAX_MISSED_REQUESTS,
+            )
+        )
+    if has_gateway:
+        result.append(Check(name="gateway-error-rate", value=gateway_errors, has_data=has_gateway_data))
+    return result
 
 
 def template_spec(region: Region) -> dict[str, Any]:
@@ -130,13 +162,9 @@ def _observed(pods: str) -> str:
     return f"{now} and {at_start}"
 
 
-def _gateway_has_gap() -> str:
-    """Return the query for whether no gateway pod was scraped at both ends of the window.
-
-    It has no result if the gateway is never scraped, because a gateway that the user runs may lack metrics.
-    """
-    usually_scraped = f"count(max_over_time({_GATEWAY_UP}[1h]) == 1)"
-    return f"{usually_scraped} unless count({_GATEWAY_UP} == 1 and {_GATEWAY_WAS_SCRAPED})"
+def _new_pods_export(name: str, *matchers: str) -> str:
+    """Return the query for whether Prometheus has a metric that the API exports even before any request."""
+    return f"{_observed(_NEW_PODS)} and count({select(name, _NEW_PODS, *matchers)})"
 
 
 def _excess_rate(new: _Requests, stable: _Requests) -> str:
@@ -187,9 +215,19 @@ def _store_error_rate() -> str:
     The comparison alone is not enough, because the stable pods of a blue-green release get no requests.
     """
     store = select("up", f'job="{names.DWCP_STORE}"')
+    has_leader = series(metrics.HAS_LEADER)
     store_was_up = f"max({store} * {store} offset {INTERVAL}) == 1"
-    etcd_was_up = f"max(min_over_time({series(metrics.HAS_LEADER)}[{INTERVAL}])) == 1"
-    return f"({_compare_pods(_store_errors)}) and {store_was_up} and {etcd_was_up}"
+    etcd_was_up = f"max(min_over_time({has_leader}[{INTERVAL}])) == 1"
+    outage = f"{_outage(store, store_was_up)} or {_outage(has_leader, etcd_was_up)}"
+    return f"({_compare_pods(_store_errors)}) unless ({outage})"
+
+
+def _outage(selector: str, was_up: str) -> str:
+    """Return the query for whether a service was down. One that Prometheus never scrapes excuses nothing.
+
+    The series of a deleted pod end, so the query looks for them in the last hour.
+    """
+    return f"(count(count_over_time({selector}[1h])) unless {was_up})"
 
 
 def _gateway_errors(service: str) -> _Requests:
@@ -206,15 +244,25 @@ def _unanswered_rate() -> str:
     return _rate(_Requests(f"{gateway.bad} - {_server_errors(_ALL_PODS, '3m')}", gateway.total))
 
 
-def _requests_while_canary_has_none() -> str:
+def _requests_while_canary_has_none(*, has_gateway: bool) -> str:
     """Return the query for the stable version's requests, if the canary has answered none.
 
-    This detects an unreachable canary when clients give up before the gateway does, or when the gateway has
-    no metrics. The gateway's count is preferred, because clients inside the cluster never reach the canary.
+    This detects an unreachable canary when clients give up before the gateway does, or without a gateway.
+    With one, only its requests count, because clients inside the cluster then never reach the canary.
     """
-    at_gateway = f"{_gateway_errors(names.API).total} and count({gateway_metrics.REPORTING})"
     at_pods = _count(metrics.HTTP_REQUESTS.name, _STABLE_PODS)
-    return f"(({at_gateway}) or {at_pods}) and {_count(metrics.HTTP_REQUESTS.name, _NEW_PODS)} == 0"
+    stable = _gateway_errors(names.API).total if has_gateway else at_pods
+    return f"{stable} and {_count(metrics.HTTP_REQUESTS.name, _NEW_PODS)} == 0"
+
+
+def _requests_before_unused_version() -> str:
+    """Return the query for the old pods' recent requests, if the new pods have never answered one.
+
+    After a blue-green switch, only the earlier requests tell an unreachable version from an idle region.
+    """
+    name = metrics.HTTP_REQUESTS.name
+    earlier = f"sum(increase({select(name, _STABLE_PODS)}[{_BEFORE_SWITCH}]))"
+    return f"{earlier} and sum({select(name, _NEW_PODS)}) == 0"
 
 
 def _count(name: str, *matchers: str, window: str = WINDOW) -> str:

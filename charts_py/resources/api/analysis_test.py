@@ -36,6 +36,8 @@ class RolloutScenario:
     """The seconds during which Prometheus stores no samples."""
     gateway_gap: range = range(0)
     """The seconds during which Prometheus cannot scrape the gateway."""
+    missing: str | None = None
+    """A part of the names of the series that Prometheus never has."""
     seed: int = 0
 
 
@@ -85,6 +87,10 @@ def input_series(release):
     series = {}
     for name in set().union(*scrapes):
         series[name] = [value or "_" for value in accumulate(scrape[name] for scrape in scrapes)]
+    for pod in ("old",) if release.new == "unscraped" else ("old", "new"):
+        # The API exports these counters before its first request.
+        for name in (*pod_counters(pod, "ok"), list(pod_counters(pod, "no-store"))[-1]):
+            series[name] = list(accumulate(scrape[name] for scrape in scrapes))
     series['up{job="novacron-dwcp-store"}'] = [
         int(30 * n not in release.store_outage) for n in range(SCRAPES)
     ]
@@ -96,12 +102,14 @@ def input_series(release):
         'novacron_consensus_has_leader{job="novacron-consensus"}',
     ]
     if release.sources:
-        always += ["novacron_gateway_reporting"]
+        always += ['novacron_gateway_reporting{pod="gateway"}']
     series.update(dict.fromkeys(always, [1] * SCRAPES))
     if release.sources:
         series['up{job="novacron-gateway", pod="gateway"}'] = [
             int(30 * n not in release.gateway_gap) for n in range(SCRAPES)
         ]
+    if release.missing:
+        series = {name: values for name, values in series.items() if release.missing not in name}
     for name, values in series.items():
         series[name] = [
             "_" if 30 * n in release.prometheus_outage else value for n, value in enumerate(values)
@@ -155,9 +163,9 @@ def assert_results(release, queries, expected, directory):
 SETUPS = {
     "canary": {},
     "canary with both sources": {"sources": ("envoy", "istio")},
-    "canary without gateway metrics": {"sources": ()},
     "canary without a mesh": {"mesh": False},
     "blue-green": {"strategy": "blueGreen"},
+    "blue-green without a mesh": {"strategy": "blueGreen", "mesh": False},
 }
 HARMLESS = {
     "healthy": {},
@@ -198,6 +206,34 @@ def test_gateway_checks_wait_for_a_whole_window_of_gateway_metrics(gap, tmp_path
     assert_measurements(release, expected | {"gateway-error-rate": 3, "canary-unreached": 3}, tmp_path)
 
 
+@pytest.mark.parametrize("setup", SETUPS)
+@pytest.mark.parametrize("requests_per_second", [0, 7], ids=["idle", "busy"])
+@pytest.mark.parametrize(
+    ("missing", "checks"),
+    [
+        ("gateway", "gateway-error-rate canary-unreached"),
+        ("novacron_gateway_", "gateway-error-rate canary-unreached"),
+        (
+            "http_requests_total",
+            "error-rate store-error-rate gateway-error-rate canary-unreached version-unreached",
+        ),
+        ("http_request_duration", "slow-requests"),
+        ("store_away", "store-error-rate"),
+    ],
+)
+def test_check_has_no_result_without_its_metrics(setup, requests_per_second, missing, checks, tmp_path):
+    release = RolloutScenario(**SETUPS[setup], requests_per_second=requests_per_second, missing=missing)
+    unmeasured = checks.split() if release.mesh or "gateway" not in missing else []
+    expected = {check.name: 0 if check.name in unmeasured else 5 for check in checks_of(release)}
+    assert_measurements(release, expected, tmp_path)
+
+
+@pytest.mark.parametrize("missing", ["novacron-dwcp-store", "novacron-consensus"])
+def test_store_that_is_never_scraped_excuses_no_errors(missing, tmp_path):
+    release = RolloutScenario(strategy="blueGreen", new="no-store", missing=missing)
+    assert_failed_checks(release, "store-error-rate", tmp_path)
+
+
 def test_unscraped_version_passes_no_check_of_its_requests(tmp_path):
     release = RolloutScenario(new="unscraped")
     expected = {check.name: 0 for check in checks_of(release)}
@@ -221,15 +257,16 @@ def test_canary_passes_when_all_clients_bypass_the_gateway(tmp_path):
         ("canary", "no-store", "store-error-rate gateway-error-rate"),
         ("canary", "unreachable", "gateway-error-rate canary-unreached"),
         ("canary", "hangs", "canary-unreached"),
-        ("canary without gateway metrics", "unreachable", "canary-unreached"),
-        ("canary without gateway metrics", "no-store", "store-error-rate"),
+        ("canary without a mesh", "unreachable", "canary-unreached"),
         ("canary without a mesh", "error", "error-rate"),
         ("canary without a mesh", "no-store", "store-error-rate"),
         ("canary without a mesh", "unscraped", "scraped-pods"),
         ("blue-green", "error", "error-rate"),
         ("blue-green", "slow", "slow-requests"),
         ("blue-green", "no-store", "store-error-rate"),
-        ("blue-green", "unreachable", "gateway-error-rate"),
+        ("blue-green", "unreachable", "gateway-error-rate version-unreached"),
+        ("blue-green", "hangs", "version-unreached"),
+        ("blue-green without a mesh", "unreachable", "version-unreached"),
     ],
 )
 def test_faulty_version_fails_despite_a_store_restart(setup, fault, checks, tmp_path):

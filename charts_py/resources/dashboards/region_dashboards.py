@@ -8,7 +8,7 @@ from charts_py.contract import names
 from charts_py.contract.processes import metrics
 from charts_py.resources.dashboards.grafana import WINDOW, Dashboard, Panel
 from charts_py.resources.monitoring.promql import IN_PLATFORM, job, quantile, rate, select, series
-from charts_py.resources.monitoring.service_levels import ERROR_BUDGET, failed_requests
+from charts_py.resources.monitoring.service_levels import remaining_api_budget
 
 _CONTAINER: Final = "namespace, pod, container"
 
@@ -196,9 +196,10 @@ API: Final = Dashboard(
         ),
         Panel(
             "Error budget remaining (30 days)",
-            {"remaining": f"1 - ({failed_requests('30d')} or vector(0)) / {ERROR_BUDGET}"},
+            {"remaining": remaining_api_budget()},
             "percentunit",
             view="figure",
+            no_data_text="needs 30 days of data",
         ),
         _latency_panel("Request latency", metrics.HTTP_DURATION, 0.5, 0.95, 0.99),
         Panel(

@@ -18,6 +18,9 @@ from charts_py.resources.monitoring.alert import Alert
 ERROR_BUDGET: Final = 0.001
 """The fraction of requests or time that may fail in 30 days. It corresponds to 43 minutes."""
 
+_MIN_HOURS_WITH_DATA: Final = 29 * 24
+"""Restarts of Prometheus must not hide the remaining budget for a month, so one day in 30 may be missing."""
+
 MAX_ERROR_RATE: Final = 0.05
 """The highest fraction of requests that may fail over a few minutes."""
 
@@ -40,6 +43,15 @@ def failed_requests(window: str) -> str:
         f"- (sum(rate({unavailable}{{{pods}}}[{window}])) or vector(0))"
     )
     return f"({api_errors}) / sum(rate({name}{{{pods}}}[{window}]))"
+
+
+def remaining_api_budget() -> str:
+    """Return the query for the API's unused error budget. It has no result without data for the 30 days."""
+    requests = f'{metrics.HTTP_REQUESTS.name}{{job="{names.API}"}}'
+    hours_with_data = f"count_over_time(count({requests})[30d:1h])"
+    # Without an error, the counter of errors has no series.
+    remaining = f"1 - ({failed_requests('30d')} or vector(0)) / {ERROR_BUDGET}"
+    return f"({remaining}) and {hours_with_data} >= {_MIN_HOURS_WITH_DATA}"
 
 
 def _without_quorum(window: str) -> str:
