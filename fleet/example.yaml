@@ -2,8 +2,6 @@
 # A minimal fleet: one region on a local development cluster, with no optional add-ons.
 environment: example
 version: 4.0.0
-images:
-  registry: ghcr.io/novacron
 
 regions:
   - name: local

@@ -3,7 +3,7 @@
 environment: production
 version: 4.0.0
 images:
-  registry: ghcr.io/novacron
+  registry: registry.example.com/platform
 
 argocd:
   mode: hub

@@ -2,7 +2,7 @@
 environment: staging
 version: 4.0.0
 images:
-  registry: ghcr.io/novacron
+  registry: registry.example.com/platform
 
 argocd:
   mode: hub

@@ -40,7 +40,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--registry",
         metavar="PATH",
         type=_parse_registry,
-        help="registry and path prefix of the novacron/operator image (default: from the fleet files)",
+        help="registry and path prefix of the novacron/operator image (default: from the fleet files; "
+        "without one, nodes never pull the image)",
     )
     parser.add_argument(
         "--tag",
@@ -78,26 +79,16 @@ def _hub_region(arguments: argparse.Namespace) -> Region:
 
 
 def _fleet_images(fleet_dir: Path) -> tuple[Images, str]:
-    """Return the fleet's images and version.
-
-    All regions must run the same operator image from a named registry.
-    """
+    """Return the fleet's images and version. All regions must run the same operator image."""
     regions = read_regions(fleet_dir) if path_checks.is_dir(fleet_dir) else ()
-    region_by_image = {region.image("operator"): region for region in regions}
-    if len(region_by_image) == 1:
-        (region,) = region_by_image.values()
-        if region.images.registry is not None:
-            return region.images, region.version
-    reason = (
-        "the fleet files do not set images.registry"
-        if len(region_by_image) <= 1
-        else "the regions of the fleet use different images"
-    )
-    raise UserError(
-        f"novacron operator: cannot determine the registry of novacron/operator, because {reason}. Anyone "
-        "could own that name on Docker Hub. Pass --registry, for example --registry ghcr.io/acme. For an "
-        "image that you loaded into the nodes, pass --registry docker.io"
-    )
+    if not regions:
+        return Images(), VERSION
+    if len({region.image("operator") for region in regions}) > 1:
+        raise UserError(
+            "novacron operator: cannot determine the registry of novacron/operator, because the regions of "
+            "the fleet use different images. Pass --registry, for example --registry ghcr.io/acme"
+        )
+    return regions[0].images, regions[0].version
 
 
 def _parse_registry(text: str) -> str:

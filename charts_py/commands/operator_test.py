@@ -1,3 +1,4 @@
+import re
 from pathlib import Path
 
 import pytest
@@ -26,12 +27,15 @@ def write_fleet(root: Path, name: str, images: str) -> None:
     (root / "fleet" / f"{name}.yaml").write_text(FLEET.format(name=name, images=images))
 
 
-def test_deployment_requires_an_explicit_registry(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_deployment_pulls_only_from_a_named_registry(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     root_args = ("--root", str(tmp_path))
-    code, output = run_operator(capsys, *root_args)
-    assert (code, "Pass --registry" in output) == (2, True)
+    for args, policy in (((), "Never"), (("--registry", "ghcr.io/acme"), "IfNotPresent")):
+        assert main(["operator", "deployment", *root_args, *args]) == 0
+        assert re.findall(r"imagePullPolicy: (\w+)", capsys.readouterr().out) == [policy]
     write_fleet(tmp_path, "lab", "{}")
-    assert run_operator(capsys, *root_args)[0] == 2
+    assert run_operator(capsys, *root_args) == (0, "novacron/operator:3.8.0")
     result = run_operator(capsys, *root_args, "--registry", "ghcr.io/acme", "--tag", "3.7.0")
     assert result == (0, "ghcr.io/acme/novacron/operator:3.7.0")
 

@@ -155,6 +155,11 @@ class RiskRule(Enum):
         WARNING,
         "A container image or Helm chart comes from another registry or repository.",
     )
+    IMAGE_NOT_PULLED = (
+        "image-not-pulled",
+        DANGER,
+        "Nodes stop pulling a container's image. It is a warning if the image stays the same.",
+    )
     IMAGE_ROLLED_BACK = (
         "image-rolled-back",
         DANGER,

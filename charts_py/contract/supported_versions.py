@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from charts_py.contract import names
 from charts_py.contract.image_reference import Image
-from charts_py.contract.settings.images import IMAGES
+from charts_py.contract.runtime_images import is_runtime_image
 from charts_py.contract.version_order import version_numbers
 
 OLDEST_VERSION: Final = "3.7.0"
@@ -14,10 +13,6 @@ OLDEST_VERSION: Final = "3.7.0"
 
 _OLDEST: Final = version_numbers(OLDEST_VERSION)[:2]
 _FIRST_RELEASE: Final = (3, 0)
-
-_IMAGE_NAMES: Final = tuple(
-    f"/{names.PRODUCT}{separator}{image}" for image in IMAGES for separator in ("/", "-")
-)
 
 
 def is_unsupported(version: str) -> bool:
@@ -32,8 +27,7 @@ def is_unsupported_tag(tag: str) -> bool:
 
 def is_unsupported_image(reference: str) -> bool:
     """Return whether this is one of NovaCron's images, in any registry, with an unsupported tag."""
-    image = Image.parse(reference)
-    return f"/{image.name}".endswith(_IMAGE_NAMES) and is_unsupported_tag(image.tag)
+    return is_runtime_image(reference) and is_unsupported_tag(Image.parse(reference).tag)
 
 
 def unsupported_message(subject: str) -> str:

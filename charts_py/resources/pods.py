@@ -12,6 +12,7 @@ from charts_py.contract.labels import HOSTNAME, ISSUE_CERTIFICATE, SAFE_TO_EVICT
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
 from charts_py.contract.region import Region
+from charts_py.contract.runtime_images import pull_policy
 from charts_py.contract.schema.quantity import canonical
 from charts_py.contract.settings.compute import Resources
 from charts_py.resources.mesh import sidecar
@@ -77,7 +78,7 @@ def container(
     return {
         "name": name,
         "image": image,
-        "imagePullPolicy": "IfNotPresent",
+        "imagePullPolicy": pull_policy(image),
         **extra,
         "securityContext": container_security(),
         **({"volumeMounts": [*mounts]} if mounts else {}),

@@ -3,7 +3,7 @@
 environment: $environment
 version: $version
 
-# The registry of your NovaCron images. Without it, nodes pull from Docker Hub, where anyone could own the names.
+# The registry of your NovaCron images. Without it, nodes run only the images that you load into them.
 $images
 
 # The Git repository that Argo CD syncs. Without it, you deploy with `kubectl apply`.

@@ -10,6 +10,7 @@ from charts_py.contract import labels
 from charts_py.contract.accessors import mappings, number, string_map, text, value_at
 from charts_py.contract.image_reference import Image
 from charts_py.contract.names import DWCP, DWCP_CONFIG, DWCP_STORE, NAMESPACE, PRODUCT
+from charts_py.contract.runtime_images import is_local_image
 from charts_py.fleet.warnings import StoreFacts
 from charts_py.inputs.yaml_loader import load_value
 from charts_py.validation.agent_config import agent_settings
@@ -68,22 +69,18 @@ def _lines_containing(content: bytes, word: bytes) -> Iterator[bytes]:
 
 
 def image_warnings(names: Iterable[str], fleet_files: Sequence[str]) -> list[str]:
-    """Return one warning for images without a registry, and one for other images without a digest."""
-    unpinned = [name for name in names if not Image.parse(name).digest]
+    """Return one warning for images without a registry, and one for other images without a digest.
+
+    No node pulls NovaCron's local images, so they get neither.
+    """
+    unpinned = [name for name in names if not Image.parse(name).digest and not is_local_image(name)]
     unqualified = [name for name in unpinned if not Image.parse(name).registry]
     fleet_file = fleet_files[0] if len(fleet_files) == 1 else "fleet/*.yaml"
     warnings = []
     if unqualified:
-        # images.registry applies only to NovaCron's own images.
-        has_novacron_image = any(name.startswith(PRODUCT) for name in unqualified)
-        fix = (
-            f"Set images.registry in {fleet_file}."
-            if has_novacron_image
-            else "Add the registry to each name, such as docker.io/."
-        )
         warnings.append(
             f"nodes will pull {_summarize(unqualified)} from Docker Hub, where anyone could own the name.\n"
-            f"  {fix}"
+            "  Add the registry to each name, such as docker.io/."
         )
     tagged = [name for name in unpinned if Image.parse(name).registry]
     if tagged:

@@ -32,9 +32,8 @@ def test_image_without_digest_gets_one_warning() -> None:
     assert "digest in fleet/*.yaml" in tagged
 
 
-def test_image_without_registry_gets_a_warning_that_names_the_key_and_the_file() -> None:
-    (unqualified,) = image_warnings(["novacron/api:3.0.0"], ["fleet/staging.yaml"])
-    assert unqualified.startswith("nodes will pull novacron/api:3.0.0 from Docker Hub")
-    assert unqualified.endswith("Set images.registry in fleet/staging.yaml.")
-    (third_party,) = image_warnings(["redis:alpine"], ["fleet/staging.yaml"])
-    assert "images.registry" not in third_party
+def test_image_without_registry_gets_a_warning_unless_it_is_never_pulled() -> None:
+    files = ["fleet/staging.yaml"]
+    assert image_warnings(["novacron/api:4.0.0", "docker.io/novacron/operator:4.0.0"], files) == []
+    (third_party,) = image_warnings(["redis:alpine"], files)
+    assert third_party.startswith("nodes will pull redis:alpine from Docker Hub")

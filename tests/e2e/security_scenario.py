@@ -113,7 +113,7 @@ def _start(suite: Suite, log: Path) -> Kubectl:
     lab.change("fleet/example.yaml", "    api:\n", "    api:\n      strategy: canary\n")
     pins = ", ".join(f"{key}: {{digest: '{DIGEST[1:]}'}}" for key in ("api", "consensus", "dwcpNetwork"))
     images = f"images: {{registry: {ALLOWED_REGISTRY}, {pins}, operator: {{digest: '{DIGEST[1:]}'}}}}\n"
-    lab.change("fleet/example.yaml", "images:\n  registry: ghcr.io/novacron\n", images)
+    lab.change("fleet/example.yaml", "\nregions:\n", f"\n{images}regions:\n")
     policy = suite.supervisor.directory / "audit-policy.yaml"
     lab.synth()
     result = lab.novacron("audit-policy", "--output", str(policy))

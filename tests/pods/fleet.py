@@ -41,8 +41,8 @@ class ExampleFleet:
         repository.change(
             FILE, "\nregions:\n", f"\nargocd: {{mode: per-cluster, repoURL: '{git.url}'}}\n\nregions:\n"
         )
-        # Match the names of the images that the run imports into its nodes.
-        repository.change(FILE, "registry: ghcr.io/novacron", "registry: docker.io")
+        if release != ROOT:  # The example of an earlier release names a registry that the nodes lack.
+            repository.change(FILE, "registry: ghcr.io/novacron", "registry: docker.io")
         repository.change(FILE, "    consensus:\n", "    consensus:\n      plainKeys: true\n")
         return cls(repository=repository, git=git)
 

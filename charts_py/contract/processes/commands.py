@@ -94,6 +94,12 @@ AGENTS_VARIABLE: Final = "NOVACRON_AGENTS"
 
 NO_AGENTS: Final = "none"
 
+REGISTRY_VARIABLE: Final = "NOVACRON_REGISTRY"
+"""The `images.registry` of the delivery operator, which its regions also use."""
+
+FLAT_IMAGES_VARIABLE: Final = "NOVACRON_FLAT_IMAGES"
+"""`true` stands for `images.flat` in that registry."""
+
 SIGN_ON_VARIABLE: Final = "NOVACRON_SIGN_ON"
 """The fleet file's `api.signOn` as JSON. If it is unset, API clients authenticate with tokens only."""
 

@@ -43,7 +43,8 @@ class Images:
 
     registry: str | None = optional(
         "Registry and path that are prefixed to NovaCron's image names. For example, "
-        "`registry.example.com/platform` gives `registry.example.com/platform/novacron/api`.",
+        "`registry.example.com/platform` gives `registry.example.com/platform/novacron/api`. Without it, "
+        "nodes never pull these images, so you must load them.",
         pattern=IMAGE_REGISTRY,
     )
     flat: bool = setting(

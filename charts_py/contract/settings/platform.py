@@ -361,7 +361,7 @@ class ImagePolicy:
     """Allows only digest-pinned container images from the listed registries."""
 
     registries: tuple[str, ...] = setting(
-        "Registries or registry paths from which pods may pull images, such as `ghcr.io/novacron`.",
+        "Registries or registry paths from which pods may pull images, such as `ghcr.io/acme`.",
         pattern=IMAGE_REGISTRY,
         min_items=1,
     )

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from charts_py.contract.accessors import integer, mapping, mappings, text
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.runtime_images import is_local_image
 from charts_py.hub.diagnosis.result import Cause
 from charts_py.hub.diagnosis.signals import best_event, condition, event_time
 
@@ -92,4 +93,8 @@ def _waiting_cause(pod: Manifest, container: Mapping[str, Any]) -> Cause:
     if reason == "ErrImagePull":
         reason = "ImagePullBackOff"
     message = _BACK_OFF_PREFIX.sub("", text(container, "state", "waiting", "message"))
+    if reason == "ErrImageNeverPull":
+        image = text(container, "image")
+        remedy = "set images.registry" if is_local_image(image) else "change imagePullPolicy"
+        message = f"the node lacks {image} and may not pull it; {remedy}, or load the image into every node"
     return Cause.of(pod, reason, f"{message} (container {text(container, 'name')})")

@@ -76,6 +76,15 @@ def test_container_failure_is_named_without_quoting_its_log(containers, status, 
     assert causes(pod, log="password=1") == [f"Pod shop/web: {expected} (container web)"]
 
 
+@pytest.mark.parametrize(
+    ("image", "remedy"), [("novacron/api:4.0.0", "set images.registry"), ("web:1", "change imagePullPolicy")]
+)
+def test_image_that_may_not_be_pulled_is_named_with_its_remedy(image, remedy):
+    status = container_status({"waiting": {"reason": "ErrImageNeverPull"}}, image=image)
+    (cause,) = causes(item("Pod", status))
+    assert f"ErrImageNeverPull: the node lacks {image} and may not pull it; {remedy}, or load" in cause
+
+
 def test_command_in_a_cause_names_the_region_context():
     pod = item("Pod", waiting("CreateContainerConfigError", "run `kubectl delete pvc data`"))
     assert "`kubectl delete pvc data --context west`" in causes(pod)[0]

@@ -117,4 +117,8 @@ def _pod(region: Region) -> dict[str, Any]:
     container["args"] = [*commands.role_arguments("operator"), "deliver"]
     container["resources"] = RESOURCES.manifest()
     container["env"] = pods.downward_api_env(commands.POD_NAME_VARIABLE)
+    if region.images.registry is not None:
+        container["env"].append({"name": commands.REGISTRY_VARIABLE, "value": region.images.registry})
+    if region.images.flat:
+        container["env"].append({"name": commands.FLAT_IMAGES_VARIABLE, "value": "true"})
     return {**spec, "serviceAccountName": names.DELIVERY}

@@ -33,7 +33,7 @@ OPTION: Final = "--probe"
 POD_DEADLINE_SECONDS: Final = 600
 """The pods stop by themselves after this time, in case the command does not delete them."""
 
-_IMAGE_ERRORS: Final = ("ImagePullBackOff", "InvalidImageName")
+_IMAGE_ERRORS: Final = ("ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
 
 
 class ProbeResult(Enum):

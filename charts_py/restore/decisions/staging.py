@@ -15,6 +15,7 @@ from charts_py.contract import names
 from charts_py.contract.accessors import mapping
 from charts_py.contract.labels import INJECT
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.runtime_images import pull_policy
 from charts_py.resources.backup.locations import velero_object
 from charts_py.resources.backup.restore import RUN_LABEL, staging_namespace
 from charts_py.restore.decisions.inventory import name_of, namespace_of, uid
@@ -111,7 +112,7 @@ def helper_pod(
 
     container = {
         "image": image,
-        "imagePullPolicy": "IfNotPresent",
+        "imagePullPolicy": pull_policy(image),
         "command": ["sleep", "infinity"],
         # The helper must fit beside the running workload, even on a full node.
         "resources": {"requests": {"cpu": "0", "memory": "0"}, "limits": {"memory": "256Mi"}},

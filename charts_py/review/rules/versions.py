@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from charts_py.contract.accessors import text
 from charts_py.contract.image_reference import Image
 from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.runtime_images import is_local_image
 from charts_py.contract.version_order import is_older
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.databases import major_upgrades
@@ -55,6 +57,29 @@ def image_tag_lost(review: ObjectReview, cluster: ClusterChange) -> Iterator[Ris
                 "set the tag",
                 fleet_advice="; an entry in fleet/images/ applies only to its own namespace and workload",
             )
+
+
+@on_apply
+def image_no_longer_pulled(review: ObjectReview) -> Iterator[Risk]:
+    if not review.is_a(*POD_KINDS):
+        return
+    old_configuration, new_configuration = review.changed_configurations
+    for path, new in new_configuration.items():
+        old = old_configuration.get(path)
+        if old is None or old.get("imagePullPolicy") == "Never" or new.get("imagePullPolicy") != "Never":
+            continue
+        image = text(new, "image")
+        if is_local_image(image):
+            fix = "set images.registry to your registry or mirror, or load the image into every node"
+        else:
+            fix = "keep the pull policy, or load the image into every node"
+        yield Risk(
+            RiskRule.IMAGE_NOT_PULLED,
+            f"nodes no longer pull {image}, so its pods cannot start on a node that lacks it",
+            fix,
+            # The nodes that run the pods today already have an unchanged image.
+            reduced_severity=Severity.WARNING if text(old, "image") == image else None,
+        )
 
 
 def _removed_images(cluster: ClusterChange) -> dict[str, Image]:

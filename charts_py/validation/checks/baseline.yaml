@@ -154,7 +154,7 @@ spec:
       securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: consensus
-          image: novacron/consensus:3.7.0@sha256:0000000000000000000000000000000000000000000000000000000000000000
+          image: registry.example:5000/novacron/consensus:3.7.0@sha256:0000000000000000000000000000000000000000000000000000000000000000
           ports:
             - {name: http, containerPort: 9090}
             - {name: metrics, containerPort: 8081}

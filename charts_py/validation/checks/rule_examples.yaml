@@ -92,6 +92,9 @@ scale-target-shared:
   - - HorizontalPodAutoscaler.autoscaling shop/a
     - &scaler {spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}}
   - [HorizontalPodAutoscaler.autoscaling shop/b, *scaler]
+runtime-image-unowned:
+  - - Deployment.apps shop/web
+    - spec: {template: {spec: {containers: [{name: web, image: "novacron/api:4.0.0"}]}}}
 runtime-image-unsupported:
   - - Deployment.apps shop/web
     - spec: {template: {spec: {containers: [{name: web, image: "novacron/api:3.6.0"}]}}}

@@ -101,7 +101,7 @@ def test_gateway_without_its_metrics_port_is_an_error_unless_istio_injects_it(im
     objects = [
         (parse_object_id("Deployment.apps istio-system/gateway"), {"spec": {"template": pod}}),
         (
-            parse_object_id("PodMonitor.monitoring.coreos.com istio-system/novacron-gateway"),
+            parse_object_id("PodMonitor.monitoring.coreos.com istio-system/gateway"),
             {"spec": monitor},
         ),
     ]

@@ -136,10 +136,12 @@ def _run(arguments: argparse.Namespace) -> int:
 
 def _run_delivery(arguments: argparse.Namespace) -> int:
     fields = _manager_fields(arguments)
+    from dwcp_runtime.operator.decisions.delivery.regions import images_from_environment
     from dwcp_runtime.operator.delivery.run import DeliveryManager
     from dwcp_runtime.operator.manager import ManagerOptions
 
-    return _serve(lambda: DeliveryManager(ManagerOptions(**fields)).run(), arguments)
+    images = images_from_environment(os.environ)
+    return _serve(lambda: DeliveryManager(ManagerOptions(**fields), images).run(), arguments)
 
 
 def _serve(run: Callable[[], Awaitable[None]], arguments: argparse.Namespace) -> int:

@@ -26,7 +26,6 @@ _IMAGE_PULL_REASONS: Final = frozenset(
         "ErrImagePull",
         "ImagePullBackOff",
         "InvalidImageName",
-        "ErrImageNeverPull",
         "ImageInspectError",
         "RegistryUnavailable",
         "SignatureValidationFailed",
@@ -159,6 +158,12 @@ def _diagnose_container(pod: str, container: Mapping[str, Any]) -> tuple[str, st
     """Return the reason and message for a container that cannot run, or None."""
     waiting, name = _waiting_state(container), container["name"]
     reason, message = waiting.get("reason", ""), str(waiting.get("message", ""))
+    if reason == "ErrImageNeverPull":
+        return (
+            reason,
+            f"cannot start, because its node lacks {container.get('image', '')} and may not pull it "
+            f"({reason}): name your registry, load the image into every node, or {_REVERT_HINT}",
+        )
     if reason in _IMAGE_PULL_REASONS:
         # The kubelet alternates between these two reasons on every attempt.
         reason = "ImagePullBackOff" if reason == "ErrImagePull" else reason

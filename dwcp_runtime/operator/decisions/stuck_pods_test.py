@@ -49,6 +49,7 @@ def diagnose(*pods):
 @pytest.mark.parametrize(
     ("container_status", "reason", "fragments"),
     [
+        (container("ErrImageNeverPull"), "ErrImageNeverPull", [IMAGE, "load the image", "git revert"]),
         (container("ErrImagePull", NOT_FOUND), "ImagePullBackOff", [IMAGE, "does not have it", "git revert"]),
         (container("InvalidImageName", "couldn't parse"), "InvalidImageName", [IMAGE, "git revert"]),
         (

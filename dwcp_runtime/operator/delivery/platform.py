@@ -13,6 +13,7 @@ from typing import Any, Final
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
+from charts_py.contract.settings.images import Images
 from dwcp_runtime.operator.decisions.conditions import (
     ComponentHealth,
     Health,
@@ -52,6 +53,7 @@ class Hub:
     kube: KubeClient
     uid: str
     """The UID of the hub's `kube-system` namespace, which identifies the hub in ownership labels."""
+    images: Images
     clusters: Informer
     federations: Informer
     secrets: dict[str, Manifest]
@@ -248,7 +250,7 @@ class PlatformReconciler:
             # Reuse the objects of unchanged regions, because hundreds of them are compared frequently.
             regions = (
                 previous[each.name] if previous.get(each.name) == each else each
-                for each in regions_from_cluster(cluster)
+                for each in regions_from_cluster(cluster, self._hub.images)
             )
             self._regions_cache = cache_key, tuple(regions)
         return self._regions_cache[1]

@@ -9,8 +9,10 @@ from collections import Counter
 from typing import Final
 
 from charts_py.contract import labels, names
+from charts_py.contract.settings.images import Images
 from dwcp_runtime.operator.decisions.delivery.cluster_access import registered_region
 from dwcp_runtime.operator.decisions.delivery.federation import cluster_name
+from dwcp_runtime.operator.decisions.delivery.regions import LOCAL_IMAGES
 from dwcp_runtime.operator.delivery.ignored_namespaces import IgnoredObjectReporter
 from dwcp_runtime.operator.delivery.platform import Hub, PlatformReconciler
 from dwcp_runtime.operator.delivery.remote_cluster import ConcurrencyLimits
@@ -27,7 +29,7 @@ RETRY_INTERVAL_SECONDS: Final = 2.0
 class DeliveryController:
     """Runs the informers and the work queue for all NovaCronClusters while this replica is the leader."""
 
-    def __init__(self, kube: KubeClient, runs: Counter[tuple[str, str]], *, uid: str) -> None:
+    def __init__(self, kube: KubeClient, runs: Counter[tuple[str, str]], *, uid: str, images: Images) -> None:
         self._queue = WorkQueue(
             self._reconcile, runs, kind=lambda name: "cluster" if name.endswith("/") else "region"
         )
@@ -44,6 +46,7 @@ class DeliveryController:
         self._hub = Hub(
             kube=kube,
             uid=uid,
+            images=images,
             clusters=Informer(
                 kube, CLUSTERS, on_change=self._enqueue_platforms, transform=without_managed_fields
             ),
@@ -109,12 +112,13 @@ async def _trim_memory() -> None:
 class DeliveryManager(Manager):
     """One replica of the delivery process."""
 
-    def __init__(self, options: ManagerOptions) -> None:
+    def __init__(self, options: ManagerOptions, images: Images = LOCAL_IMAGES) -> None:
+        self._images = images
         kube = KubeClient(options.server, field_manager=names.DELIVERY)
         super().__init__(kube, options, scope="all", lease=names.DELIVERY)
 
     async def _lead(self) -> None:
-        await DeliveryController(self._kube, self.runs, uid=await self._hub_uid()).run()
+        await DeliveryController(self._kube, self.runs, uid=await self._hub_uid(), images=self._images).run()
 
     async def _hub_uid(self) -> str:
         """Return the UID of the hub's `kube-system` namespace, retrying until the API server provides it."""

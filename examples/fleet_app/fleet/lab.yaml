@@ -1,7 +1,7 @@
 environment: lab
 version: 4.0.0
 images:
-  registry: ghcr.io/novacron
+  registry: registry.example.com/platform
 argocd:
   mode: hub
   repoURL: https://git.example.com/platform/fleet.git

@@ -1,4 +1,4 @@
-"""Report container images that are too old, or that the generated image policy would reject."""
+"""Report container images that are too old, have an unknown owner, or violate the image policy."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, text, texts
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
+from charts_py.contract.runtime_images import is_local_image
 from charts_py.contract.schema.patterns import IMAGE_DIGEST
 from charts_py.contract.supported_versions import is_unsupported_image, unsupported_message
 from charts_py.contract.version import VERSION
@@ -27,6 +28,21 @@ def runtime_image_unsupported(view: ClusterView) -> Iterator[Problem]:
     for owner, field, image in view.fields(POD, f"{CONTAINERS}.image"):
         if is_unsupported_image(text(image)):
             yield owner, field, f"{unsupported_message(text(image))}; use the tag {VERSION}"
+
+
+@rule("runtime-image-unowned", RuleSeverity.ERROR, per_object=True)
+def runtime_image_unowned(view: ClusterView) -> Iterator[Problem]:
+    """No container in a fleet pulls a NovaCron image from a Docker Hub name that anyone could own."""
+    if not view.in_fleet:
+        return
+    for pod, container in view.containers():
+        image = text(container.spec, "image")
+        if is_local_image(image) and text(container.spec, "imagePullPolicy") != "Never":
+            message = (
+                f"nodes would pull {image} from Docker Hub, where anyone could own the name. Name your "
+                "registry in the image, or set imagePullPolicy to Never."
+            )
+            yield pod.owner, f"{container.field}.image", message
 
 
 @rule("image-not-allowed", RuleSeverity.ERROR)

@@ -11,12 +11,14 @@ from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.processes import commands
 from charts_py.contract.region import Region
 from charts_py.contract.schema.load import load
 from charts_py.contract.schema.patterns import REGION_NAME
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.settings.cluster_region import ClusterRegion
 from charts_py.contract.settings.crds import NovaCronClusterSpec
+from charts_py.contract.settings.images import Images
 from charts_py.contract.settings.platform import Dashboards, Monitoring, Security, ServiceMesh, Traces
 from charts_py.contract.settings.workloads import Api, Consensus
 
@@ -27,8 +29,19 @@ CERT_MANAGER: Final = "cert-manager.io"
 
 _MAX_NAME_LENGTH: Final = 31
 
+LOCAL_IMAGES: Final = Images()
+"""Without a registry, nodes run only the images that were loaded into them."""
 
-def regions_from_cluster(cluster: Manifest) -> tuple[Region, ...]:
+
+def images_from_environment(variables: Mapping[str, str]) -> Images:
+    """Return where regions get their images, which is where the delivery operator got its own."""
+    return Images(
+        registry=variables.get(commands.REGISTRY_VARIABLE) or None,
+        flat=variables.get(commands.FLAT_IMAGES_VARIABLE) == "true",
+    )
+
+
+def regions_from_cluster(cluster: Manifest, images: Images = LOCAL_IMAGES) -> tuple[Region, ...]:
     """Return the regions in the order of the spec.
 
     Raises:
@@ -41,15 +54,20 @@ def regions_from_cluster(cluster: Manifest) -> tuple[Region, ...]:
             "digits and single hyphens, starting with a letter. Recreate the object with another name"
         )
     spec = load(NovaCronClusterSpec, cluster["spec"])
-    return tuple(_build_region(name, spec, each, position) for position, each in enumerate(spec.regions))
+    return tuple(
+        _build_region(name, spec, each, position, images) for position, each in enumerate(spec.regions)
+    )
 
 
-def _build_region(environment: str, spec: NovaCronClusterSpec, entry: ClusterRegion, position: int) -> Region:
+def _build_region(
+    environment: str, spec: NovaCronClusterSpec, entry: ClusterRegion, position: int, images: Images
+) -> Region:
     return Region(
         environment=environment,
         name=entry.name,
         cluster=entry.name,
         version=spec.version,
+        images=images,
         position=position,
         api=_api_settings(entry),
         consensus=Consensus(rights=spec.consensus.rights if spec.consensus else None),

@@ -80,8 +80,8 @@ spec:
         - rollouts-pod-template-hash
       containers:
       - name: api
-        image: ghcr.io/novacron/novacron/api:4.0.0
-        imagePullPolicy: IfNotPresent
+        image: novacron/api:4.0.0
+        imagePullPolicy: Never
         args:
         - api
         env:

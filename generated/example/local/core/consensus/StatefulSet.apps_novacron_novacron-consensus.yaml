@@ -66,8 +66,8 @@ spec:
             app: novacron-consensus
       containers:
       - name: consensus
-        image: ghcr.io/novacron/novacron/consensus:4.0.0
-        imagePullPolicy: IfNotPresent
+        image: novacron/consensus:4.0.0
+        imagePullPolicy: Never
         args:
         - consensus
         env:

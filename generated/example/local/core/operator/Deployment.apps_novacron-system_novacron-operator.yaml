@@ -65,8 +65,8 @@ spec:
             app: novacron-operator
       containers:
       - name: operator
-        image: ghcr.io/novacron/novacron/operator:4.0.0
-        imagePullPolicy: IfNotPresent
+        image: novacron/operator:4.0.0
+        imagePullPolicy: Never
         args:
         - operator
         env:

@@ -60,8 +60,8 @@ spec:
         kubernetes.io/os: linux
       containers:
       - name: dwcp-network
-        image: ghcr.io/novacron/novacron/dwcp-network:4.0.0
-        imagePullPolicy: IfNotPresent
+        image: novacron/dwcp-network:4.0.0
+        imagePullPolicy: Never
         args:
         - network
         env:

@@ -54,8 +54,8 @@ spec:
           value: 4096 65536 16777216
       containers:
       - name: dwcp-network
-        image: ghcr.io/novacron/novacron/dwcp-network:4.0.0
-        imagePullPolicy: IfNotPresent
+        image: novacron/dwcp-network:4.0.0
+        imagePullPolicy: Never
         args:
         - network
         - --token-file

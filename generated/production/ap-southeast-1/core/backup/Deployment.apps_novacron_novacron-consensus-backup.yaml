@@ -55,7 +55,7 @@ spec:
         tolerationSeconds: 15
       containers:
       - name: backup
-        image: ghcr.io/novacron/novacron/consensus:4.0.0
+        image: registry.example.com/platform/novacron/consensus:4.0.0
         imagePullPolicy: IfNotPresent
         args:
         - consensus

@@ -122,7 +122,8 @@ data:
           },
           "fieldConfig": {
             "defaults": {
-              "unit": "percentunit"
+              "unit": "percentunit",
+              "noValue": "needs 30 days of data"
             },
             "overrides": []
           },
@@ -150,7 +151,7 @@ data:
                 "type": "prometheus",
                 "uid": "${datasource}"
               },
-              "expr": "1 - ((sum(rate(http_requests_total{job=\"novacron-api\", code=~\"5..\"}[30d])) - (sum(rate(novacron_api_store_away_total{job=\"novacron-api\"}[30d])) or vector(0))) / sum(rate(http_requests_total{job=\"novacron-api\"}[30d])) or vector(0)) / 0.001",
+              "expr": "(1 - ((sum(rate(http_requests_total{job=\"novacron-api\", code=~\"5..\"}[30d])) - (sum(rate(novacron_api_store_away_total{job=\"novacron-api\"}[30d])) or vector(0))) / sum(rate(http_requests_total{job=\"novacron-api\"}[30d])) or vector(0)) / 0.001) and count_over_time(count(http_requests_total{job=\"novacron-api\"})[30d:1h]) >= 696",
               "legendFormat": "remaining",
               "instant": true,
               "range": false

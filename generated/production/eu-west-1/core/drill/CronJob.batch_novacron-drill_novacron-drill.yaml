@@ -49,7 +49,7 @@ spec:
               type: RuntimeDefault
           containers:
           - name: drill
-            image: ghcr.io/novacron/novacron/operator:4.0.0
+            image: registry.example.com/platform/novacron/operator:4.0.0
             imagePullPolicy: IfNotPresent
             args:
             - operator

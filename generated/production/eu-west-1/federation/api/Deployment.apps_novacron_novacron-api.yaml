@@ -111,7 +111,7 @@ spec:
         - rollouts-pod-template-hash
       containers:
       - name: api
-        image: ghcr.io/novacron/novacron/api:4.0.0
+        image: registry.example.com/platform/novacron/api:4.0.0
         imagePullPolicy: IfNotPresent
         args:
         - api

@@ -85,7 +85,7 @@ spec:
             app: novacron-consensus
       containers:
       - name: consensus
-        image: ghcr.io/novacron/novacron/consensus:4.0.0
+        image: registry.example.com/platform/novacron/consensus:4.0.0
         imagePullPolicy: IfNotPresent
         args:
         - consensus

@@ -71,7 +71,7 @@ spec:
             app: novacron-operator
       containers:
       - name: operator
-        image: ghcr.io/novacron/novacron/operator:4.0.0
+        image: registry.example.com/platform/novacron/operator:4.0.0
         imagePullPolicy: IfNotPresent
         args:
         - operator

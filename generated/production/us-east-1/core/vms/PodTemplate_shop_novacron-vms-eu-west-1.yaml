@@ -36,7 +36,7 @@ template:
         type: RuntimeDefault
     containers:
     - name: copy
-      image: ghcr.io/novacron/novacron/operator:4.0.0
+      image: registry.example.com/platform/novacron/operator:4.0.0
       imagePullPolicy: IfNotPresent
       args:
       - operator

@@ -68,7 +68,7 @@ spec:
                 - spot
       containers:
       - name: dwcp-network
-        image: ghcr.io/novacron/novacron/dwcp-network:4.0.0
+        image: registry.example.com/platform/novacron/dwcp-network:4.0.0
         imagePullPolicy: IfNotPresent
         args:
         - network
