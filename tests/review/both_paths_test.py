@@ -125,6 +125,7 @@ IN_FLEET = {
     "wrong condition": "",
     "unrelated switch": "",
 }
+REFUSED_BY_SYNTH = ("list key", "conflict")
 
 
 def fleet_with_chart(root, **arguments):
@@ -158,7 +159,13 @@ def test_edit_has_the_same_risks_in_a_fleet_and_in_a_directory(tmp_path_factory,
     after = case.before | case.edit
     fleet = fleet_with_chart(tmp_path_factory.mktemp("fleet"), values=case.before)
     fleet.write({TEMPLATE_FILE: case.template})
-    in_fleet = synthesize(fleet, values=after) | serious_risks(fleet_report(fleet))
+    if name in REFUSED_BY_SYNTH:
+        fleet.write({"fleet/app/main.py": APP.format({"chart": "charts/web", "values": after})})
+        output = novacron_output(fleet, "synth", "--json", code=1)
+        assert "field-invalid" in output
+        in_fleet = {"danger object-refused": output}
+    else:
+        in_fleet = synthesize(fleet, values=after) | serious_risks(fleet_report(fleet))
 
     old, new = (application("charts/web", helm={"valuesObject": values}) for values in (case.before, after))
     repository = ManifestRepository(tmp_path_factory.mktemp("directory"))

@@ -16,7 +16,6 @@ import charts_py
 from charts_py.contract.risks import RiskRule
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.renderers.conftest import cache_directory, tools
-from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.fleet.files import review_files
 from charts_py.review.rule_registry import Event, Rule, load_rule_modules, rules_for
 from tests.argocd_repository.manifests import ManifestRepository, application
@@ -95,15 +94,6 @@ def narrow_a_generated_project(_):
     return {f"{risk.severity.name.lower()} {risk.rule.id}" for risk in project.risks}
 
 
-def patch_a_built_in_object(_):
-    path = min(ROOT.glob("generated/*/*/core/api/Service_*novacron-api.yaml"))
-    old = path.read_bytes()
-    new = old.replace(b"\nspec:\n", b"\nspec:\n  clusterIP: invalid\n")
-    file = ChangedFile(path=path.relative_to(ROOT).as_posix(), old=old, new=new)
-    (service,) = review_files([file], lookup, contexts=lambda _: ValidationContext())
-    return {f"{risk.severity.name.lower()} {risk.rule.id}" for risk in service.risks}
-
-
 def change_the_storage_class_of_prometheus(_):
     def add_on(storage_class):
         storage = {"volumeClaimTemplate": {"spec": {"storageClassName": storage_class}}}
@@ -136,7 +126,6 @@ FLEET_EXAMPLES = {
     "kubernetes-unsupported": lambda root: risks(istio_upgrade(root, kubernetes="1.40")),
     "sidecars-outdated": lambda root: risks(istio_upgrade(root, istio="1.30.9")),
     "manifests-outdated": edit_without_synth,
-    "object-refused": patch_a_built_in_object,
     "record-dropped": narrow_a_generated_project,
     "region-overridden": lambda root: risks(hold_a_region(root)),
     "setting-not-applied": change_the_storage_class_of_prometheus,

@@ -91,7 +91,7 @@ spec:
     prometheus: false
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 292607dbfd47a89b82969b1103cec0a5
+      novacron.io/consensus-checksum: 8c80df0a9477e83ddfca3021e2d5cf35
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0

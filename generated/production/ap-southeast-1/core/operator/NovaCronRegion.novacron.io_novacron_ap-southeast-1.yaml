@@ -106,7 +106,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 75a30926eb838e511d86bd73669cb4bf
+      novacron.io/consensus-checksum: 0c74f438e91e0b1af35c1d3e4724a445
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0

@@ -107,7 +107,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 5f90cc68fd61cd56d593259827ca5ebd
+      novacron.io/consensus-checksum: a130a3bc4fce94fc761dec6c13e292f4
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0

@@ -107,7 +107,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: f6c3b88d3a7352f260a1822746d69e9a
+      novacron.io/consensus-checksum: a730462b6bc601fccefd34268bd39933
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0

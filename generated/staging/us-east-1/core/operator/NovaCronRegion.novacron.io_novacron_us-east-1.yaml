@@ -101,7 +101,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: f8688d5e4168421e8804bdce50d34f08
+      novacron.io/consensus-checksum: 4b114554ccf6c92e48ffeb438ef04db5
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0
