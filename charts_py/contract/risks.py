@@ -104,7 +104,11 @@ class RiskRule(Enum):
         DANGER,
         "One change adds a field to a CRD and uses it, which stops the sync of their Application.",
     )
-    DATA_DELETED = "data-deleted", DANGER, "Deleting or recreating an object deletes its data."
+    DATA_DELETED = (
+        "data-deleted",
+        DANGER,
+        "Deleting or recreating an object deletes its data, or the VM history gets shorter.",
+    )
     DATA_LEFT_BEHIND = (
         "data-left-behind",
         DANGER,

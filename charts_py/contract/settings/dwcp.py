@@ -23,6 +23,8 @@ from charts_py.contract.settings.rates import RATE_SCHEDULE_PATTERN
 
 CONSENSUS_SIZES = (1, 3, 5, 7, 9, 11)
 
+DEFAULT_KEEP_DAILY = 7
+
 MAX_MIN_AGE_HOURS = 366 * 24
 
 

@@ -19,7 +19,7 @@ from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.terminal import escape_line
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema import quantity
-from charts_py.contract.settings.dwcp import MAX_MIN_AGE_HOURS, History, Scrub
+from charts_py.contract.settings.dwcp import DEFAULT_KEEP_DAILY, MAX_MIN_AGE_HOURS, History, Scrub
 from dwcp_runtime.cli.shared import console, exit_codes, progress_line, quantities, tls_options
 from dwcp_runtime.cli.shared.program import add_options, user_errors
 from dwcp_runtime.cli.shared.target import parse_receiver
@@ -45,7 +45,7 @@ _MIN_QUOTA_BYTES: Final = 1 << 20
 _PERIODS: Final = {"hourly": "hours", "daily": "days", "weekly": "weeks"}
 
 _KEEP_DAILY_DEFAULT_HELP: Final = (
-    f"{retention.DEFAULT_KEEP_DAILY}, which count towards --keep on a file system without reflinks"
+    f"{DEFAULT_KEEP_DAILY}, which count towards --keep on a file system without reflinks"
 )
 
 

@@ -25,13 +25,11 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from charts_py.contract import path_checks
-from charts_py.contract.settings.dwcp import History
+from charts_py.contract.settings.dwcp import DEFAULT_KEEP_DAILY, History
 from dwcp_runtime.vms.recovery_points.point_times import confirmed_interval
 from dwcp_runtime.vms.recovery_points.record import Record
 from dwcp_runtime.vms.recovery_points.reflink import supports_reflinks
 from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR, StoredPoint
-
-DEFAULT_KEEP_DAILY: Final = 7
 
 _DAILY_MARKER: Final = ".daily-by-default"
 """Releases up to 3.7.0 wrote this file where they retained daily recovery points on top of the latest."""
