@@ -86,6 +86,7 @@ nav:
           - guides/operations.md
           - guides/canary-releases.md
           - guides/backups.md
+          - guides/backup-password.md
           - guides/backup-and-restore.md
           - guides/retained-volumes.md
           - guides/monitoring.md

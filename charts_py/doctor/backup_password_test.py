@@ -20,9 +20,9 @@ def secret(password, key="repository-password"):
         (secret(b"ours", key="password"), "has no repository-password"),
     ],
 )
-def test_default_or_missing_password_is_a_warning_that_protects_existing_backups(response, found):
+def test_default_or_missing_password_fails_with_advice_that_protects_existing_backups(response, found):
     row = check_password(response)
-    assert (row.ok, row.known, row.warning) == (False, False, True)
+    assert (row.ok, row.known, row.warning) == (False, True, False)
     assert found in row.found
     assert row.advice.startswith("if the buckets hold backups")
     assert "passw0rd" not in repr(row)

@@ -35,6 +35,7 @@ def open_locations(cluster: Cluster, request: Request) -> dict[str, bool]:
             cluster.apply_object(location)
     else:
         expected = locations.storage_locations(request.source)
+    expected = [*expected, *_archived_locations(cluster, request.source.path)]
     available: dict[str, bool] = {}
 
     def obstacle() -> str | None:
@@ -57,6 +58,19 @@ def open_locations(cluster: Cluster, request: Request) -> dict[str, bool]:
             "credential and the buckets in the fleet file"
         )
     return available
+
+
+def _archived_locations(cluster: Cluster, source: str) -> list[Manifest]:
+    """Return the user's read-only locations with backups of the region `source` that were moved aside.
+
+    Their prefix ends with the region's own, as in `old/production/us-east-1`.
+    """
+    return [
+        location
+        for location in cluster.items(LOCATIONS, names.VELERO_NAMESPACE)
+        if text(location, "spec", "accessMode") == "ReadOnly"
+        and text(location, "spec", "objectStorage", "prefix").endswith(f"/{source}")
+    ]
 
 
 def foreign_objects(cluster: Cluster, source: str) -> list[Manifest]:

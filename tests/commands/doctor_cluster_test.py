@@ -174,20 +174,16 @@ def test_each_missing_prerequisite_is_reported_with_its_owner_and_advice(
     assert [name for name, each in failed.items() if not each["known"]] == [
         "Secret istio-system/novacron-api-public-tls",
         "generated manifests",
-        "backup password",
         "network policies",
     ]
 
 
-def test_missing_backup_password_warns_and_keeps_the_exit_code(
-    cluster: FakeCluster, kubeconfig: Path
-) -> None:
+def test_missing_backup_password_fails_the_command(cluster: FakeCluster, kubeconfig: Path) -> None:
     cluster.failures["/namespaces/velero/secrets/velero-repo-credentials"] = MISSING
     result = doctor(kubeconfig, "eu-west-1")
     (line,) = [each for each in result.stdout.splitlines() if "backup password" in each]
-    assert line.startswith("warning backup password")
     assert "is missing" in line
-    assert result.returncode == 0
+    assert result.returncode == 1
 
 
 def test_text_output_names_who_must_install_a_missing_prerequisite(

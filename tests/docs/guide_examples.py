@@ -27,7 +27,7 @@ RUN_BY: Final = {
     "velero-repo-credentials": "tests/platform/disaster/velero.py",
     "velero install": "tests/platform/disaster/velero.py",
     "--after cluster": "tests/recovery/scenario.py",
-    "argocd cluster rm": "tests/recovery/scenario.py",
+    "argocd cluster rm": "tests/recovery/procedures.py",
     "--after data": "tests/recovery/scenario.py",
     "--namespace shop --backup": "tests/recovery/team_scenario.py",
     "--volume shop/uploads --backup": "tests/recovery/undo_scenario.py",

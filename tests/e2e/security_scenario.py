@@ -21,6 +21,7 @@ from tests.harness.region_tree import read_regions
 from tests.harness.report import CheckError, Report, check_equal
 from tests.harness.toolchain import CHECKOUT
 from tests.harness.wait import wait_until
+from tests.recovery import velero
 from tests.repository import Repository
 
 SECURITY_DOC = CHECKOUT / "docs/concepts/security-model.md"
@@ -276,6 +277,10 @@ def _check_backup_hooks_restricted(kubectl: Kubectl) -> None:
         return kubectl.error_output(
             "create", "--dry-run=server", "-f", "-", *identity_args, stdin=as_list([backup])
         )
+
+    # The cluster refuses every backup until Velero has a password.
+    velero.set_password(kubectl, "our own")
+    wait_until("the API server has the password", lambda: not try_create({}, *emergency), seconds=30)
 
     bad = json.loads(json.dumps(template))
     bad["hooks"]["resources"][0]["pre"][0]["exec"]["command"] = ["sh", "-c", "id"]

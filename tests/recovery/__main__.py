@@ -13,7 +13,7 @@ from tests.harness.processes import Supervisor
 from tests.harness.report import Report
 from tests.harness.runner import run_suite
 from tests.harness.toolchain import MissingToolError, find_toolchain
-from tests.recovery import node_agent
+from tests.recovery import node_agent, password_scenario
 from tests.recovery.lab import REGION, Lab
 from tests.recovery.procedures import GUIDE_BACKUP, ensure_guide_backup
 from tests.recovery.scenario import SCENARIOS, WITH_NEW_REGION
@@ -72,6 +72,7 @@ def main() -> int:
     try:
         toolchain = find_toolchain("recovery")
         node_agent.check_prerequisites()
+        password_scenario.check_prerequisites()
         crds = load_third_party_crds(_CRD_GROUPS, mirror=mirror_directory(None), go=toolchain.go)
     except (MissingToolError, LookupError) as error:
         print(f"error: {error}", file=sys.stderr)

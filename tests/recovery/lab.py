@@ -77,11 +77,10 @@ class Site:
     containers: Containers
     agents: NodeAgents
 
-    def provide_credentials(self, *namespaces: str, kopia_password: str = "our own") -> None:
+    def provide_credentials(self, *namespaces: str) -> None:
         """Create the objects that neither Git nor a backup has, and the pull Secret in `namespaces`."""
         self.kubectl("wait", f"namespace/{names.DRILL_NAMESPACE}", "--for=create", "--timeout=3m")
-        password = {"repository-password": kopia_password}
-        objects = [_ISSUER, _secret(names.VELERO_NAMESPACE, "velero-repo-credentials", password)]
+        objects: list[Object] = [_ISSUER]
         for namespace in (names.DRILL_NAMESPACE, *namespaces):
             secret = _secret(namespace, PULL_SECRET, {".dockerconfigjson": "{}"})
             objects.append({**secret, "type": "kubernetes.io/dockerconfigjson"})
@@ -110,6 +109,8 @@ def _secret(namespace: str, name: str, values: dict[str, str]) -> Object:
 
 class Lab:
     site: Site
+    kopia_password: str | None = "our own"
+    """The backup password of the next cluster. Without one, Velero stores its public password."""
     newest_command: int
     """The process group of the command that `shell` started last."""
 
@@ -323,6 +324,8 @@ class Lab:
             )
             plane.kubectl("create", "namespace", names.VELERO_NAMESPACE)
             plane.kubectl.apply([*storage.OBJECTS, *node_agent.objects(mounts.pods), velero.DEPLOYMENT])
+            if self.kopia_password is not None:
+                velero.set_password(plane.kubectl, self.kopia_password)
             velero.start_velero(self.supervisor, plane)
             site = Site(
                 plane=plane,

@@ -63,6 +63,14 @@ def back_up_and_change(lab: Lab, name: str, schedule: str = names.HOURLY_BACKUP)
     data.write(lab.site, "too late")
 
 
+def replace_cluster(lab: Lab) -> None:
+    lab.destroy_cluster()
+    lab.merge(recovering=True, lost=True)
+    lab.create_cluster()
+    lab.wait_until_rolled_out()
+    lab.shell(example("argocd cluster rm"))
+
+
 def end_recovery(lab: Lab) -> None:
     backup_checks.check_recovery_mode(lab.site, is_on=True)
     lab.merge()

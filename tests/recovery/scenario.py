@@ -14,7 +14,6 @@ from charts_py.contract import names
 from charts_py.resources.backup.restore import RUN_LABEL
 from dwcp_runtime.operator.decisions.etcd_cluster_record import EtcdClusterRecord
 from tests.docs.doc_examples import examples
-from tests.docs.guide_examples import example
 from tests.harness.report import check_contains, check_equal
 from tests.recovery import (
     apps,
@@ -25,6 +24,7 @@ from tests.recovery import (
     data,
     disk_scenario,
     kills,
+    password_scenario,
     policy_scenario,
     team_scenario,
     undo_scenario,
@@ -42,6 +42,7 @@ from tests.recovery.procedures import (
     end_recovery,
     ensure_guide_backup,
     guide_command,
+    replace_cluster,
 )
 
 _AFTER_NAMESPACE = "--after namespace --replace-keys\n"
@@ -290,11 +291,7 @@ def _switch_to_survivors(lab: Lab) -> None:
 
 def _lose_cluster(lab: Lab) -> None:
     back_up_and_change(lab, "before-loss")
-    lab.destroy_cluster()
-    lab.merge(recovering=True, lost=True)
-    lab.create_cluster()
-    lab.wait_until_rolled_out()
-    lab.shell(example("argocd cluster rm"))
+    replace_cluster(lab)
 
 
 def _check_missing_credentials(lab: Lab) -> None:
@@ -303,14 +300,15 @@ def _check_missing_credentials(lab: Lab) -> None:
     check_contains("ClusterIssuer.cert-manager.io novacron-ca", output)
     check_contains(f"Secret {names.DRILL_NAMESPACE}/{PULL_SECRET}", output)
 
-    lab.site.provide_credentials(kopia_password="mistyped")
+    lab.site.provide_credentials()
+    velero.set_password(lab.site.kubectl, "mistyped")
     output = lab.shell(command, code=1)
     check_contains("velero-repo-credentials", output)
     check_contains("Cannot be undone: Secret shop/token is recreated", output)
     check_equal("the Secret", None, lab.site.kubectl.find("secret", "token", "-n", "shop"))
     (staging,) = lab.site.kubectl.items("namespaces", "-l", RUN_LABEL)
     lab.site.kubectl.get(f"secret/{PULL_SECRET}", "-n", staging["metadata"]["name"])
-    lab.site.provide_credentials()
+    velero.set_password(lab.site.kubectl, str(lab.kopia_password))
 
 
 def _restore_cluster(lab: Lab) -> None:
@@ -360,6 +358,7 @@ def _restore_into(lab: Lab) -> None:
 
 
 SCENARIOS: dict[str, dict[str, Callable[[Lab], None]]] = {
+    "password": password_scenario.STEPS,
     "unfinished": unfinished_scenario.STEPS,
     "hub": {
         "3.3.0 deploys a region and backs it up": _back_up_with_release,
@@ -416,5 +415,5 @@ SCENARIOS: dict[str, dict[str, Callable[[Lab], None]]] = {
 }
 """`region` must be last, because it leaves no region to restore."""
 
-WITH_NEW_REGION = ("unfinished", "hub")
-"""These scenarios deploy an earlier release."""
+WITH_NEW_REGION = ("password", "unfinished", "hub")
+"""These scenarios start from the state of an earlier release."""

@@ -8,7 +8,7 @@ from pathlib import Path
 from charts_py.contract import names
 from tests import worker
 from tests.harness.control_plane import ControlPlane
-from tests.harness.kubectl import Object, run
+from tests.harness.kubectl import Kubectl, Object, run
 from tests.harness.processes import Supervisor
 from tests.harness.toolchain import BINARIES
 from tests.harness.wait import is_listening
@@ -17,6 +17,7 @@ BUCKET = "backups"
 CROSS_REGION_BUCKET = "far-backups"
 _ACCESS_KEY, _SECRET_KEY = "lab", "lab-secret"
 CREDENTIALS = f"[default]\naws_access_key_id={_ACCESS_KEY}\naws_secret_access_key={_SECRET_KEY}\n"
+KEY_VARIABLES = {"AWS_ACCESS_KEY_ID": _ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": _SECRET_KEY}
 IMAGE = "velero/velero:v1.18.3"
 
 DEPLOYMENT: Object = {
@@ -42,6 +43,12 @@ def velero(cluster: ControlPlane, *args: str) -> str:
 
 def wait_for(cluster: ControlPlane, name: str, condition: str) -> None:
     cluster.kubectl("wait", name, "-n", names.VELERO_NAMESPACE, f"--for={condition}", "--timeout=2m")
+
+
+def set_password(kubectl: Kubectl, password: str) -> None:
+    metadata = {"name": names.VELERO_PASSWORD_SECRET, "namespace": names.VELERO_NAMESPACE}
+    values = {names.VELERO_PASSWORD_KEY: password}
+    kubectl.apply([{"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": values}])
 
 
 def aws_variables(credentials: Path) -> dict[str, str]:

@@ -30,8 +30,11 @@ OPTIONAL = {
 }
 """The objects in `argocd/install/optional/`, which only the user applies."""
 
-FOR_VOLUME_BACKUPS = ("novacron-backup-claims", "novacron-backup-coverage", "novacron-volume-policy")
-"""The names of the objects that 3.7 adds to a region with backups."""
+FOR_VOLUME_BACKUPS = (
+    *("novacron-backup-claims", "novacron-backup-coverage", "novacron-volume-policy"),
+    "novacron-backup-password",
+)
+"""The names of the objects that 3.7 and 4.0 add to a region with backups."""
 
 FOR_SIDECARS = ("novacron-api-internal", "novacron-consensus-internal")
 """The names of the VirtualServices that 3.7 adds to a region with a mesh."""

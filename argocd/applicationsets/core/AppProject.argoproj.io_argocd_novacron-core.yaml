@@ -108,6 +108,9 @@ spec:
     name: novacron-backup-claims
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
+    name: novacron-backup-password
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicy
     name: novacron-consensus-scale
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
@@ -133,6 +136,9 @@ spec:
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-backup-claims
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicyBinding
+    name: novacron-backup-password
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-consensus-scale

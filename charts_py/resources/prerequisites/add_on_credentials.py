@@ -29,11 +29,11 @@ _PULL_FIELDS: Final = ("imagePullSecrets", "pullSecrets")
 
 _BACKUP_PASSWORD: Final = ExternalObject.secret(
     names.VELERO_PASSWORD_SECRET,
-    "you, before the first backup; use one password in all clusters, and never change it",
+    "you, before Velero starts; use one password in all clusters, and never change it",
     names.VELERO_PASSWORD_KEY,
     namespace=names.VELERO_NAMESPACE,
 )
-"""Velero reads this Secret by a fixed name, so no chart value refers to it."""
+"""Velero reads this Secret by a fixed name, even if the user replaces the chart value that refers to it."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -50,17 +50,18 @@ def add_on_secrets(region: Region, installed: Mapping[str, Values]) -> Iterator[
     needs the same credentials, so NovaCron's own values stand in for the unknown ones.
     """
     existing = {ObjectId.read(each) for each in region.existing}
+    secrets: list[ExternalObject] = []
     for add_on in ADD_ONS:
         for chart in add_on.charts if add_on.is_required(region) else ():
             if chart.name in installed:
                 values, owner = installed[chart.name], f"you, for the {chart.name} chart"
             else:
                 values, owner = chart.values(region), f"you, unless your {add_on.name} has other credentials"
-            for secret in _secrets(chart, _references(chart, values), owner):
-                if secret.identity not in existing:
-                    yield secret
-    if region.runtime and region.backup.enabled and _BACKUP_PASSWORD.identity not in existing:
-        yield _BACKUP_PASSWORD
+            secrets += _secrets(chart, _references(chart, values), owner)
+    if region.runtime and region.backup.enabled:
+        secrets = [each for each in secrets if each.identity != _BACKUP_PASSWORD.identity]
+        secrets.append(_BACKUP_PASSWORD)
+    yield from (secret for secret in secrets if secret.identity not in existing)
 
 
 def _secrets(chart: Chart, references: Iterable[_Reference], owner: str) -> Iterator[ExternalObject]:

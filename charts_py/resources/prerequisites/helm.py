@@ -239,6 +239,15 @@ def prometheus_adapter(region: Region) -> Values:
     return {"prometheus": {"url": url, "port": 9090}, **rules}
 
 
+_WAIT_FOR_BACKUP_PASSWORD: Final[Values] = {
+    "name": "REPOSITORY_PASSWORD",
+    "valueFrom": {"secretKeyRef": {"name": names.VELERO_PASSWORD_SECRET, "key": names.VELERO_PASSWORD_KEY}},
+}
+"""No program reads this variable. It keeps the server from starting before the Secret exists, because the
+server would create the Secret with its public password.
+"""
+
+
 def velero(region: Region) -> Values:
     """Return values that match `velero install` in the backup guide. NovaCron generates the locations."""
     name = f"velero-plugin-for-{region.cloud.object_store.velero_plugin}"
@@ -246,6 +255,7 @@ def velero(region: Region) -> Values:
         "name": name,
         "image": f"velero/{name}:{region.cloud.object_store.velero_plugin_version}",
         "volumeMounts": [{"mountPath": "/target", "name": "plugins"}],
+        "env": [_WAIT_FOR_BACKUP_PASSWORD],
     }
     identity = workload_identity.of_velero(region)
     # Velero copies the identity's label from these pods to its data movers and maintenance Jobs.

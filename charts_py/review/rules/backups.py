@@ -12,11 +12,14 @@ from charts_py.contract import labels
 from charts_py.contract.accessors import sequence, string_set, value_at
 from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule, Severity
+from charts_py.resources.backup import password
+from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import POSTGRESQL, ObjectReview, Risk
 from charts_py.review.rule_registry import on_apply
 
 _SCHEDULE: Final = "Schedule.velero.io"
 _LOCATION: Final = "BackupStorageLocation.velero.io"
+_POLICY_BINDING: Final = "ValidatingAdmissionPolicyBinding.admissionregistration.k8s.io"
 _OBJECT_STORE: Final = "ObjectStore.barmancloud.cnpg.io"
 _ADDRESSES: Final = {
     _LOCATION: ("spec.objectStorage", "spec.provider", "spec.config"),
@@ -114,6 +117,19 @@ def backups_stopped_or_narrowed(review: ObjectReview) -> Iterator[Risk]:
             yield Risk(RiskRule.BACKUPS_END, consequence, fix)
     if review.turns_off("spec.template.hooks"):
         yield Risk(RiskRule.SNAPSHOT_WITHOUT_HOOK, "snapshots are only crash-consistent", "keep the hooks")
+
+
+@on_apply
+def public_password_refused(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+    """This is only a warning, because the manifests do not show which password a cluster has."""
+    is_added = review.old is None and review.is_a(_POLICY_BINDING) and review.object.name == password.POLICY
+    if is_added and any(cluster.previous(_SCHEDULE)):
+        yield Risk(
+            RiskRule.BACKUPS_END,
+            "if the cluster has Velero's public password, backups stop until you replace it",
+            f"run `novacron doctor --cluster`, and follow {password.REPLACEMENT_GUIDE} if it says so",
+            reduced_severity=Severity.WARNING,
+        )
 
 
 def _archives_wal(cluster: Manifest | None) -> bool:

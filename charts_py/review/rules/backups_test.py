@@ -2,6 +2,7 @@ import pytest
 
 from charts_py.contract.settings.databases import Postgresql
 from charts_py.contract.settings.platform import Backup, Bucket
+from charts_py.resources.backup import password
 from charts_py.resources.postgresql import postgresql
 from tests.fakes.reviewed_change import REGION, manifest, ratings
 from tests.lab import lab
@@ -43,3 +44,10 @@ def test_end_of_a_recovery_resumes_the_retention_without_a_danger():
         return {f"{REGION}/core": postgresql.manifests(lab(backup=backup, postgresql=Postgresql()))}
 
     assert ratings(core(True), core(None), "ObjectStore") == CHANGED
+
+
+def test_password_policy_warns_only_in_a_region_that_already_has_backups():
+    schedule = manifest("Schedule.velero.io", "hourly", {"spec": {"template": {}}}, namespace="velero")
+    after = [schedule, *password.manifests()]
+    assert "warning backups-end" in ratings([schedule], after)
+    assert "warning backups-end" not in ratings([], after)

@@ -93,6 +93,7 @@ def _check_backups(supervisor, cluster, fleet):
         "region": "us-east-1",
         "endpoint": velero.start_s3_server(supervisor, buckets),
     }
+    velero.set_password(kubectl, "our own")
     velero.start_velero(supervisor, cluster)
     tree = fleet.synth(
         {"backup": {"enabled": True, "bucket": bucket, "crossRegion": {**bucket, "name": "absent"}}}

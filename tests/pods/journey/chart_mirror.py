@@ -94,6 +94,10 @@ def _velero(values: Object, kubeconfig: Path) -> list[Object]:
     output = run([BINARIES / "velero", "install", *options, "--dry-run", "--output=json"], stdin="unused")
     objects = [each for each in json.loads(output)["items"] if each["kind"] not in ("Namespace", "Secret")]
 
+    # As in the chart, the server waits for the backup password.
+    (server,) = (each for each in objects if each["kind"] == "Deployment")
+    server["spec"]["template"]["spec"]["initContainers"][0]["env"] = values["initContainers"][0]["env"]
+
     # The page's waiver has the name that the chart gives this binding.
     (binding,) = (each for each in objects if each["kind"] == "ClusterRoleBinding")
     binding["metadata"]["name"] = "velero-server"

@@ -958,6 +958,12 @@ spec:
           volumeMounts:
           - mountPath: /target
             name: plugins
+          env:
+          - name: REPOSITORY_PASSWORD
+            valueFrom:
+              secretKeyRef:
+                name: velero-repo-credentials
+                key: repository-password
         configuration:
           features: EnableCSI
         backupsEnabled: false
