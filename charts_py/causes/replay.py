@@ -45,6 +45,16 @@ _GENERATOR_ERRORS: Final = (
 """The errors that the generator can raise for an unvalidated mix of two fleet files."""
 
 
+def _without_removed_keys(value: Any, schema: Mapping[str, Any]) -> Any:
+    """Drop the keys that only an earlier release knew, so that this one can generate from its fleet file."""
+    if isinstance(value, list):
+        return [_without_removed_keys(entry, schema.get("items", {})) for entry in value]
+    if not isinstance(value, dict) or schema.get("additionalProperties") is not False:
+        return value
+    known = schema["properties"]
+    return {key: _without_removed_keys(entry, known[key]) for key, entry in value.items() if key in known}
+
+
 class _Scope(NamedTuple):
     """What to generate: `argocd`, a whole region, or one of its components."""
 
@@ -66,7 +76,9 @@ class Replay:
     def __init__(self, fleet_dir: FilePath, old: Node, new: Node, edits: Sequence[SettingChange]) -> None:
         self._edits = edits
         self._fleet_dir = fleet_dir
-        self._old, self._new = (coerce_types(side, fleet_file_schema()).value for side in (old, new))
+        schema = fleet_file_schema()
+        self._old = _without_removed_keys(coerce_types(old, schema).value, schema)
+        self._new = coerce_types(new, schema).value
         self._settings: dict[tuple[str, str], FleetSettings] = {}
         self._root = new
         self._regions: dict[_Scope, list[tuple[Region, Objects]]] = {}

@@ -95,13 +95,15 @@ def test_removed_manifest_is_the_cause_of_its_pruning(lab):
     assert causes(lab) == {"Service shop/web": [f"{WEB}:41:1: removed"]}
 
 
-def test_upgrade_is_distinguished_from_a_fleet_edit_in_the_same_pull_request(lab):
+@pytest.mark.parametrize("removed_key", ["", ", removedSince: true"])
+def test_upgrade_is_distinguished_from_a_fleet_edit_in_the_same_pull_request(lab, removed_key):
+    lab.change(FLEET, "nodes: 5", f"nodes: 5{removed_key}")
     for name in ("Deployment.apps_novacron_novacron-api", "NovaCronRegion.novacron.io_novacron_one"):
         (file,) = lab.root.glob(f"generated/lab/one/core/*/{name}.yaml")
         file.write_text(file.read_text().replace("  labels:\n", "  labels:\n    older: release\n", 1))
     git(lab.root, "commit", "-qam", "What an older release generated")
     lab.change("requirements.txt", "3.7.0", "3.8.0")
-    lab.change(FLEET, "nodes: 5", "nodes: 7")
+    lab.change(FLEET, f"nodes: 5{removed_key}", "nodes: 7")
     nodes = f"{FLEET}:7:25: regions[0].dwcp.acp.nodes"
     by_object = causes(lab)
     assert by_object[API] == ["NovaCron upgrade"]
