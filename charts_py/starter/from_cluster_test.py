@@ -54,3 +54,12 @@ def test_fleet_file_from_cluster_generates_the_running_objects(groups, tmp_path)
         }
         # The home region has the NovaCronCluster, and a role for it.
         assert {identity.name for identity in differing} <= {"novacron-operator-away", "production"}
+
+
+def test_rights_of_a_cluster_reach_its_members_and_its_fleet_file(tmp_path):
+    rights = [{"name": "web", "namespace": "shop", "prefix": "shop/", "may": "write"}]
+    cluster = GUIDE | {"spec": GUIDE["spec"] | {"consensus": {"rights": rights}}}
+    (tmp_path / "production.yaml").write_text(render_fleet_file(cluster))
+    (environment,) = read_fleet(tmp_path)
+    for region in (*regions_from_cluster(cluster), *environment.regions):
+        assert "value: shop/web:write:shop/" in yaml.safe_dump(region_manifests(region))

@@ -197,6 +197,7 @@ def _members(root: Path, ca: trustme.CA) -> Iterator[Addresses]:
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv(commands.ENVIRONMENT_VARIABLE, member.environment)
             patch.setenv(commands.REGION_VARIABLE, member.region)
+            patch.setenv(commands.KEY_PERMISSIONS_VARIABLE, "billing.example:write:billing/")
             lab.start(0, 1, 2)
         address = f"{lab.net}.1"
         overrides = {ports.CONSENSUS_METRICS: LAB_METRICS_PORT}

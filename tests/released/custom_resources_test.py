@@ -7,6 +7,7 @@ setting must therefore be `optional(...)`, which keeps it out of the object unti
 
 import yaml
 
+from charts_py.resources.operator import crds
 from tests.released.released_names import RELEASED
 from tests.repository import ROOT
 
@@ -29,3 +30,13 @@ def test_upgrade_adds_no_field_that_the_released_crds_reject():
     for each in objects:
         declared = set(RELEASED["objects"][f"fields of {each['kind']} v1"])
         assert list(undeclared_fields(each["spec"], "spec", declared)) == []
+
+
+def test_crd_declares_every_released_field_so_that_a_rollback_passes_the_dry_run():
+    (crd,) = (each for each in crds.manifests() if each["spec"]["names"]["kind"] == "NovaCronRegion")
+    for field in RELEASED["objects"]["fields of NovaCronRegion v1"]:
+        schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+        for key in field.split("."):
+            properties = schema.get("items", schema)["properties"]
+            assert key in properties, field
+            schema = properties[key]

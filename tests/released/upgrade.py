@@ -10,6 +10,7 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.contract.supported_versions import OLDEST_VERSION
 from charts_py.fleet.read import read_sources
 from charts_py.fleet.version_rules import version_problems
+from charts_py.resources.mesh import client_identity
 from tests.released.data import unpack
 from tests.repository import Repository, git
 
@@ -78,7 +79,7 @@ class Upgrade:
         """The effects on all objects, except those that are added for Argo CD, volume backups or sidecars."""
         effects = set()
         for verdict in self.verdicts:
-            if self.follows_from_version(verdict):
+            if self.follows_from_version(verdict) or restricts_etcd(verdict):
                 continue
             is_policy = re.search(r"AdmissionPolicy.*-argocd(\.\d+)?$", verdict["object"])
             is_for_argocd = is_policy or verdict["object"] in OPTIONAL
@@ -94,6 +95,15 @@ class Upgrade:
             if verdict["object"] == str(identity):
                 rules.update(risk["rule"] for risk in verdict["risks"] if risk["severity"] == "danger")
         return rules
+
+
+def restricts_etcd(verdict):
+    """Return whether an effect is that of the members' first access control list, which the diff reports."""
+    if verdict["object"].endswith(f"/{client_identity.NAME}"):
+        return verdict["effect"] == "created"
+    is_reported = any(risk["rule"] == "traffic-denied" for risk in verdict["risks"])
+    is_members = verdict["object"] == "StatefulSet.apps novacron/novacron-consensus"
+    return is_members and is_reported and verdict["effect"] == "rolling restart"
 
 
 def run_upgrade(archive, directory, *commands):
@@ -174,6 +184,8 @@ def assert_no_unreported_access(upgrade):
 
     for (path, identity), manifest in after.items():
         old = before.get((path, identity), {})
+        if not old and identity.kind == "AuthorizationPolicy" and manifest["spec"].get("action") == "DENY":
+            continue
         is_for_new_images = (
             upgrade.raises_version
             and identity.name in (*FOR_NEW_IMAGES, "novacron-operator")

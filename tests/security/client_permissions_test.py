@@ -136,6 +136,11 @@ def assert_only_api_keys(endpoint: Endpoint, client: Credentials, lease: str) ->
     assert_no_key_access(endpoint, client, lease)
 
 
+def assert_only_listed_keys(endpoint: Endpoint, client: Credentials, lease: str) -> None:
+    assert client.request(endpoint, "PUT", f"{http_paths.CONSENSUS_KEYS}/billing/x", "1") == 200
+    assert_no_key_access(endpoint, client, lease)
+
+
 def assert_key_access(endpoint: Endpoint, client: Credentials, lease: str) -> None:
     assert client.request(endpoint, "GET", KEY) == 200
 
@@ -173,8 +178,9 @@ ALLOWED: Final[Mapping[object, Callable[[Endpoint, Credentials, str], None]]] = 
     ("agent", AGENT): assert_can_send_files,
     ("agent", STORE): assert_can_send_files,
     ("api", KEYS): assert_only_api_keys,
+    ("program", KEYS): assert_only_listed_keys,
     ("api", STORE_ADMIN): assert_admin_needs_token,
-    **{(client_name, KEYS): assert_key_access for client_name in ("member", "operator", "backup", "program")},
+    **{(client_name, KEYS): assert_key_access for client_name in ("member", "operator", "backup")},
     **{
         (client_name, endpoint): assert_tls_accepted
         for client_name in ("member", "operator", "backup")

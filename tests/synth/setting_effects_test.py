@@ -88,7 +88,6 @@ PREREQUISITES = {
     "backup.*.account": f"provider: azure, backup: {{enabled: true, "
     f"bucket: {_AZURE_BUCKET}, crossRegion: {_AZURE_BUCKET}}}",
     "backup.enabled": _BACKUPS,
-    "consensus.plainKeys": "consensus: {rights: null}",
     "dns.shared.by": f"{_PUBLIC}, dns: {{provider: route53, shared: {{{_SHARED}, by: weight}}}}",
     "dns.shared.continent": f"{_PUBLIC}, dns: {{provider: route53, shared: {{{_SHARED}, by: place}}}}",
     "dns.shared.weight": f"{_PUBLIC}, dns: {{provider: route53, shared: {{{_SHARED}, by: weight}}}}",

@@ -28,7 +28,7 @@ def by_name(files, kind):
     return {key.name: each for (_, key), each in objects(files).items() if key.kind == kind}
 
 
-def test_upgrade_deletes_and_restarts_nothing_is_not_refused_and_widens_no_access(upgrade):
+def test_upgrade_deletes_nothing_restarts_only_etcd_and_widens_no_access(upgrade):
     assert upgrade.before.keys() <= upgrade.after.keys()
     assert upgrade.effects <= {"patched in place"}
     assert_no_unreported_access(upgrade)
