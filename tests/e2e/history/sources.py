@@ -170,6 +170,8 @@ def _fleet_file(fleet: Fleet, setup: Setup, git_url: str, charts_url: str) -> Ob
 def _runtime_settings(fleet: Fleet, setup: Setup, charts_url: str) -> Object:
     defaults: Object = {
         "api": {"minReplicas": 1, "maxReplicas": 3, "recommender": ADD_ON in fleet.features},
+        # Without a list, the upgrade from 3.7.0 would restart the members.
+        "consensus": {"rights": []},
         "dwcp": {"acp": {"nodes": 1}},
         "security": {"certificates": "self-signed"},
         "monitoring": {"prometheus": MONITORING in fleet.features},
