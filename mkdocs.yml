@@ -152,8 +152,10 @@ nav:
           - runbooks/novacron-consensus-leader-elections.md
           - runbooks/novacron-consensus-member-away.md
           - runbooks/novacron-consensus-quorum-lost.md
+          - runbooks/novacron-consensus-quorum-unknown.md
           - runbooks/novacron-consensus-snapshot-late.md
           - runbooks/novacron-consensus-store-filling.md
+          - runbooks/novacron-consensus-zones-unbalanced.md
           - runbooks/novacron-copies-fail.md
           - runbooks/novacron-cpu-high.md
           - runbooks/novacron-crash-loop.md

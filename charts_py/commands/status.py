@@ -106,9 +106,10 @@ def run(arguments: argparse.Namespace) -> int:
             rollouts = wait_for_rollouts(lambda: inspect(read_all(hub.applications())), arguments.timeout)
             polled = time.monotonic()
         deadline = inspection_deadline(started=started, now=polled, login_seconds=login_seconds)
+        notices = inspector.notices(rollouts, deadline)
         rollouts = inspector.finish(with_releases(arguments.root, rollouts), deadline)
 
-    for warning in rollbacks.warnings(rollouts):
+    for warning in (*notices, *rollbacks.warnings(rollouts)):
         print_diagnostic(f"warning: {warning}")
         warnings.append(warning)
     is_complete = _print_report(

@@ -172,6 +172,9 @@ ACCESS_CLUSTER: Final = "novacron-access-cluster"
 """The role that gives the viewers and operators groups read access to cluster-scoped objects."""
 ACCESS_BREAK_GLASS: Final = "novacron-access-break-glass"
 
+ALL_READY: Final = "AllReady"
+"""The reason of the Ready condition if there is nothing else to report."""
+
 API_GROUP: Final = "novacron.io"
 API_VERSION: Final = "novacron.io/v1"
 
@@ -188,6 +191,11 @@ APP_PART: Final = "app"
 """The layer that holds the charts of the user's app. It exists only in fleets that have an app."""
 
 ALL_PARTS: Final = (*PARTS, APP_PART)
+
+
+def consensus_members(count: int) -> list[str]:
+    """Return the pod names of the first `count` etcd members."""
+    return [f"{CONSENSUS}-{ordinal}" for ordinal in range(count)]
 
 
 def consensus_claim(member: str) -> str:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
-from dwcp_runtime.operator.decisions import stuck_pods
+from dwcp_runtime.operator.decisions import stuck_pods, zone_balance
 from dwcp_runtime.operator.kube import kind
 from dwcp_runtime.operator.kube.client import KubeClient
 from dwcp_runtime.operator.kube.informer import Informer
@@ -50,6 +50,14 @@ class Caches:
             transform=stuck_pods.trim_pod,
         )
         """The pods of all workloads, reduced to the fields that explain why a pod is not running."""
+        self.nodes = Informer(
+            kube,
+            kind.NODES,
+            on_change=lambda: on_change(kind.NODES.plural),
+            selector={"labelSelector": labels.ZONE},
+            transform=zone_balance.trim_node,
+        )
+        """The nodes that are in a zone, reduced to their labels and taints."""
         pvc_selector = f"{labels.APP} in ({names.CONSENSUS},{names.DWCP_STORE})"
         self.pvcs = self._informer(kind.PVCS, labelSelector=pvc_selector)
         self.secrets = {name: self._named_informer(kind.SECRETS, name) for name in TLS_SECRETS}
@@ -71,7 +79,7 @@ class Caches:
     async def run(self) -> None:
         workloads = (self.stateful_set, self.daemon_set, self.deployment)
         async with self._task_group:
-            pod_informers = (self.pods, self.all_pods, self.pvcs, self.etcd_record)
+            pod_informers = (self.pods, self.all_pods, self.nodes, self.pvcs, self.etcd_record)
             for informer in (self.regions, self.clusters, *workloads, *pod_informers):
                 self.set_watching(informer)
             await asyncio.Event().wait()

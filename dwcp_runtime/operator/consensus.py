@@ -16,12 +16,16 @@ from dwcp_runtime.operator.decisions.cluster_status import GITOPS
 from dwcp_runtime.operator.decisions.etcd_cluster_record import EtcdClusterRecord
 from dwcp_runtime.operator.decisions.membership_plan import (
     DesiredVoters,
+    HeldScaleDown,
     ScaleStatefulSet,
     desired_voters,
+    held_scale_down,
+    members_with_place,
     next_step,
     recorded_voters,
 )
 from dwcp_runtime.operator.decisions.update_plan import Wait
+from dwcp_runtime.operator.decisions.zone_balance import Imbalance, ZoneLayout, find_imbalance, zone_layout
 from dwcp_runtime.operator.events import record_event
 from dwcp_runtime.operator.kube.client import FIELD_MANAGER
 from dwcp_runtime.operator.kube.kind import STATEFUL_SETS, SYSTEM_CONFIG_MAPS
@@ -46,6 +50,11 @@ class ConsensusReconciler:
         """The desired number of voters. It is persisted in the region's status."""
         self.update_wait: Wait | None = None
         """Why the next outdated pod is not being replaced."""
+        self.held: HeldScaleDown | None = None
+        """Why the cluster keeps more voters than desired."""
+        self.imbalance: Imbalance | None = None
+        """How the running members are unbalanced."""
+        self._layout = ZoneLayout()
         self._caches = caches
         self._pod_client = pod_client
 
@@ -73,14 +82,15 @@ class ConsensusReconciler:
         wait = None
         is_managed = region is not None and region["spec"].get("management") == GITOPS
         if is_managed and region and self.desired and stateful_set and may_need_update(stateful_set):
+            voters = (self.held or self.desired).voters
             wait = await update_next_member(
-                self._caches.kube, region, self.reports or (), self.desired.voters
+                self._caches.kube, region, self.reports or (), voters, self._layout
             )
         self.update_wait = wait
 
     async def _scale(self) -> float:
         caches = self._caches
-        if not all_synced(caches.stateful_set, caches.pods):
+        if not all_synced(caches.stateful_set, caches.pods, caches.nodes, caches.pvcs):
             return BUSY_INTERVAL_SECONDS
         self.reports = reports = await self._pod_client.reports(list(caches.pods.objects.values()))
         stateful_set, region = single_object(caches.stateful_set), caches.region
@@ -89,12 +99,17 @@ class ConsensusReconciler:
         nodes, pods = region["spec"]["dwcp"]["acp"]["nodes"], stateful_set["spec"].get("replicas", 1)
         recorded = recorded_voters(region)
         self.desired = desired_voters(recorded, nodes=nodes, pods=pods, reports=reports)
-        voters = self.desired.voters
-        if recorded is None or (recorded.voters, recorded.nodes) != (voters, nodes):
+        self._layout = zone_layout(stateful_set, caches.pods.objects.values(), caches.nodes.objects)
+        self.held = held_scale_down(self.desired.voters, reports, self._layout)
+        voters = (self.held or self.desired).voters
+        # While the number changes, the members that remain afterwards count.
+        self.imbalance = find_imbalance(self._layout, voters)
+        if recorded is None or (recorded.voters, recorded.nodes) != (self.desired.voters, nodes):
             # Wait until the status records the decision. Otherwise, the next leader could mistake our scaling
             # for a manual change.
             return STATUS_WRITE_DELAY_SECONDS
-        step = next_step(desired=voters, pods=pods, reports=reports)
+        placed = members_with_place(caches.pods.objects.values(), caches.pvcs.objects.values())
+        step = next_step(desired=voters, pods=pods, reports=reports, placed=placed)
         if isinstance(step, ScaleStatefulSet):
             scale = {"spec": {"replicas": step.pods}}
             path = STATEFUL_SETS.object_path(names.CONSENSUS, "scale")

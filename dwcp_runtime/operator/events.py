@@ -13,7 +13,6 @@ from typing import Any, Final, Literal
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from dwcp_runtime.operator.decisions.conditions import (
-    ALL_READY,
     find_condition,
     format_time,
     is_condition_true,
@@ -103,7 +102,7 @@ async def write_status(
     informer.record_write(await informer.kube.apply(path, {**body, "status": status}))
     old, new = find_condition(previous, "Ready"), find_condition(status, "Ready")
     if emit_event and (old.get("status"), old.get("reason")) != (new["status"], new["reason"]):
-        is_notable = is_condition_true(status, "Ready") and new["reason"] != ALL_READY
+        is_notable = is_condition_true(status, "Ready") and new["reason"] != names.ALL_READY
         await record_event(
             informer.kube,
             resource,

@@ -17,6 +17,7 @@ from dwcp_runtime.operator.decisions.workload_status import (
     is_rolled_out,
     status_of,
 )
+from dwcp_runtime.operator.decisions.zone_balance import ZoneLayout
 from dwcp_runtime.operator.events import record_event
 from dwcp_runtime.operator.kube.client import KubeClient, KubeError
 from dwcp_runtime.operator.kube.kind import PODS, STATEFUL_SETS
@@ -35,7 +36,11 @@ async def read_stateful_set(kube: KubeClient) -> Manifest | None:
 
 
 async def update_next_member(
-    kube: KubeClient, region: Manifest, reports: Sequence[ClusterStatus], desired_voters: int
+    kube: KubeClient,
+    region: Manifest,
+    reports: Sequence[ClusterStatus],
+    desired_voters: int,
+    layout: ZoneLayout,
 ) -> Wait | None:
     """Replace at most one pod, and return why the update waits, if it does."""
     # The caches may not show the previous replacement or a revert yet.
@@ -56,6 +61,7 @@ async def update_next_member(
         desired_voters=desired_voters,
         min_ready_seconds=stateful_set["spec"].get("minReadySeconds", 0),
         now=now,
+        layout=layout,
     )
     step = update_plan.next_update_step(state)
     if step is None or isinstance(step, Wait):

@@ -43,6 +43,8 @@ RECONCILERS_BY_KIND: Final[dict[str, tuple[str, ...]]] = {
     "deployments": (CERTIFICATES, STATUS),
     "rollouts": (STATUS,),
     "pods": (CONSENSUS,),
+    # The consensus reconciler polls often enough, and nodes change all the time in a large cluster.
+    "nodes": (),
     "persistentvolumeclaims": (VOLUMES,),
     "secrets": (CERTIFICATES, STATUS),
     "configmaps": (CONSENSUS,),
@@ -117,6 +119,7 @@ class RegionController:
             contract.CONSENSUS_REINITIALIZED: []
             if etcd_record is None
             else [((), float(bool(etcd_record.former_volumes)))],
+            contract.ZONES_UNBALANCED: [((), float(self._consensus.imbalance is not None))],
             contract.ISSUED_CERTIFICATE_EXPIRY: [
                 ((secret,), expires_at) for secret, expires_at in expiries.items() if expires_at is not None
             ],

@@ -10,11 +10,12 @@ from textwrap import indent
 import pytest
 import yaml
 
-from charts_py.contract import labels
+from charts_py.contract import labels, names
 from charts_py.hub import wait
 from charts_py.hub.diagnosis import inspector
 from charts_py.hub.files import read_hub_files
 from charts_py.kubectl import REQUEST_TIMEOUT_SECONDS
+from charts_py.resources.operator import crds, operator
 from tests import worker
 from tests.fakes.region_objects import READY, REFUSED_PULL, Team, set_context, waiting, with_condition
 from tests.harness.apply import apply_crds
@@ -24,6 +25,7 @@ from tests.harness.git_repository import GitRepository
 from tests.harness.processes import Supervisor
 from tests.harness.toolchain import BINARIES
 from tests.in_process_cli import novacron, novacron_output
+from tests.lab import lab as lab_region
 from tests.repository import ROOT, Repository
 
 pytestmark = pytest.mark.long(seconds=10)
@@ -228,3 +230,27 @@ def test_wait_prints_each_cause_once_and_follows_changes(lab, monkeypatch):
     monkeypatch.setattr(inspector, "REFRESH_SECONDS", 0.5)
     assert novacron(lab.fleet, *SHOP, "--wait", "--timeout=60").returncode == 0
     assert len(printed) == len(set(printed))
+
+
+@pytest.mark.parametrize("reason", ["ZonesUnbalanced", "AllReady"])
+def test_healthy_region_with_a_notice_gets_a_warning_if_its_context_exists(lab, reason):
+    (crd,) = (each for each in crds.manifests() if each["spec"]["names"]["kind"] == "NovaCronRegion")
+    apply_crds(lab.cluster.kubectl, [crd])
+    lab.cluster.kubectl.apply(
+        [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": names.NAMESPACE}}]
+    )
+    team = Team(lab.cluster, names.NAMESPACE, lab.teams["shop"].application)
+    ready = {"type": "Ready", "status": "True", "reason": reason, "message": "Move it"}
+    spec = operator.novacron_region(lab_region())["spec"]
+    status = {"conditions": [{**ready, "lastTransitionTime": SINCE}]}
+    team.create(names.API_VERSION, "NovaCronRegion", "eu-west-1", spec=spec, status=status)
+    lab.report("shop", health="Healthy", resources=team.resources)
+
+    def notices():
+        result = json.loads(novacron_output(lab.fleet, *SHOP, "--json"))
+        assert result["complete"]
+        return [each for each in result["warnings"] if each.startswith("eu-west-1")]
+
+    assert notices() == ([] if reason == "AllReady" else ["eu-west-1 reports ZonesUnbalanced: Move it"])
+    set_context(lab.cluster, "personal")
+    assert notices() == []

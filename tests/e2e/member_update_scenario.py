@@ -5,6 +5,7 @@ The scenario plays the kubelet: each pod is a local process, and its readiness c
 
 from __future__ import annotations
 
+import json
 import signal
 import threading
 import time
@@ -12,6 +13,7 @@ from contextlib import suppress
 from copy import deepcopy
 from functools import partial
 from urllib.error import HTTPError
+from urllib.request import urlopen
 
 from charts_py.contract import names
 from charts_py.contract.settings.dwcp import Acp, Dwcp
@@ -69,6 +71,10 @@ class Members:
     def readiness(self) -> Object:
         return condition(self.cluster.request(REGIONS.object_path("local")), "Ready")
 
+    def raft_term(self) -> int:
+        with urlopen(f"http://{self._network}.1:9090/status", timeout=10) as response:
+            return int(json.load(response)["term"])
+
     def wait_for_reason(self, reason: str, text: str) -> None:
         def is_reported() -> bool:
             ready = self.readiness()
@@ -122,7 +128,7 @@ class Members:
         return {
             "phase": "Running",
             "podIP": address,
-            "conditions": [readiness],
+            "conditions": [{"type": "PodScheduled", "status": "True"}, readiness],
             "containerStatuses": [container],
         }
 
@@ -152,6 +158,7 @@ def _run_with_gate(suite: Suite, report: Report, enabled: str) -> None:
     steps = {
         "three members start with the strategy of 3.5.0": lambda members: members.wait_for_release("old"),
         "an upgrade waits while a member is down, and then completes": _upgrade_with_a_member_down,
+        "a routine update is never Degraded, and causes at most two elections": _update_routinely,
         "a bad template stops after one member, and a revert reaches it": _revert_bad_template,
         "a fix reaches all members without a quorum": _fix_without_quorum,
         "a rollback to the strategy of 3.5.0 completes": _roll_back,
@@ -205,12 +212,25 @@ def _upgrade_with_a_member_down(members: Members) -> None:
     check_equal("the members that restarted while another was down", [], members.unsafe_restarts)
 
 
+def _update_routinely(members: Members) -> None:
+    def degraded() -> tuple[str, str]:
+        found = condition(members.cluster.request(REGIONS.object_path("local")), "Degraded")
+        return found["status"], found["lastTransitionTime"]
+
+    (_, since), term = degraded(), members.raft_term()
+    members.release("routine")
+    members.wait_for_release("routine")
+    check_equal("the Degraded condition and its last change", ("False", since), degraded())
+    elections = members.raft_term() - term
+    check_equal(f"{elections} elections are at most two", True, elections <= 2)
+
+
 def _revert_bad_template(members: Members) -> None:
     members.release(CRASHING)
     members.wait_for_reason("CrashLoopBackOff", "the update waits")
-    check_equal("the releases", [CRASHING, "new", "new"], members.releases())
-    members.release("new")
-    members.wait_for_release("new")
+    check_equal("the releases", [CRASHING, "routine", "routine"], members.releases())
+    members.release("routine")
+    members.wait_for_release("routine")
     check_equal("the members that restarted while another was down", [], members.unsafe_restarts)
 
 

@@ -97,6 +97,16 @@ leaders = partial(series_of, "novacron_consensus_has_leader", CONSENSUS)
 nodes = partial(series_of, "kube_node_status_condition", 'condition="Ready", status="true"', by="node")
 
 
+def zone_outage(*api_servers: str, minutes: int = 30) -> dict[str, str]:
+    """Return what Prometheus sees if it loses three of five members after ten minutes."""
+    lost, returned = f"1x9 0x{minutes - 1} 1x30", f"1x9 stale _x{minutes - 1} 1x30"
+    return {
+        **leaders(lost, lost, returned, returned, returned),
+        **series_of("up", CONSENSUS, "1x40", "1x40", lost, lost, lost),
+        **series_of("up", 'job="apiserver"', *api_servers, by="instance"),
+    }
+
+
 def certificates(*days: int, component: str = "consensus") -> dict[str, str]:
     """Return the series of member or agent certificates that expire `days` after the start of the test."""
     job = {"consensus": CONSENSUS, "dwcp": DWCP}[component]
@@ -396,6 +406,26 @@ CASES = {
         fires("the remaining members see no leader", leaders("1x10 0x30", "1x10", "1x10")),
         fires("the last member without a leader vanishes", leaders("1x10 0x10 stale"), minute=22),
         does_not_fire("one member of three is gone and one is partitioned", leaders("1x40", "0x40", "1x10")),
+        fires("two zones are lost", zone_outage("1x40"), minute=11),
+        fires("two zones are lost, and the API server is not scraped", zone_outage(), minute=11),
+        fires(
+            "all members respond without a leader while the API server is down",
+            zone_outage("1x9 0x30") | series_of("up", CONSENSUS, *["1x40"] * 5),
+        ),
+        does_not_fire("the zone of Prometheus is disconnected", zone_outage("1x9 0x30")),
+        does_not_fire("that zone has one of three API servers", zone_outage("1x40", "1x9 0x30", "1x9 0x30")),
+        does_not_fire("that zone returns", zone_outage("1x9 0x1 1x30", minutes=3), minute=12),
+    ),
+    "NovaCronConsensusQuorumUnknown": (
+        fires("two zones are lost with the control plane", zone_outage("1x9 0x30"), minute=15),
+        does_not_fire("a zone has been disconnected for four minutes", zone_outage("1x9 0x30"), minute=14),
+        does_not_fire("the quorum is known to be lost", zone_outage("1x40")),
+        does_not_fire("the leader is in view", zone_outage("1x9 0x30") | leaders("1x40")),
+    ),
+    "NovaCronConsensusZonesUnbalanced": (
+        fires("one zone has a majority", {f"novacron_region_zones_unbalanced{{{OPERATOR}}}": "0x10 1x30"}),
+        does_not_fire("a member moves", {f"novacron_region_zones_unbalanced{{{OPERATOR}}}": "0x22 1x10"}),
+        does_not_fire("the operator is older than the check", {}),
     ),
     "NovaCronConsensusCommitLatency": (
         fires(

@@ -17,6 +17,7 @@ from dwcp_runtime.operator.kube.kind import Kind
 from dwcp_runtime.operator.run import Operator, OperatorOptions
 from tests.fakes.kubernetes import FakeKubernetes
 from tests.harness.region_tree import RegionTree, read_region
+from tests.harness.wait import until
 from tests.operator.fake_etcd_cluster import FakeEtcdCluster
 from tests.repository import ROOT
 
@@ -94,6 +95,19 @@ class FakeRegion:
             spec[section] = {**spec[section], key: value}
         await self.server.put(kind.REGIONS.path, {"metadata": {"name": "local"}, "spec": spec})
 
+    async def set_zones(self, zones: str) -> None:
+        """Put each member's node in the zone that the letter at its ordinal names."""
+        for ordinal, zone in enumerate(zones):
+            metadata = {"name": f"node-{ordinal}", "labels": {labels.ZONE: zone}}
+            await self.server.put(kind.NODES.path, {"metadata": metadata})
+
+    async def update_members(self, revision: str) -> None:
+        """Change the members' template, and wait until the operator has replaced every pod."""
+        self.revision = revision
+        await until(
+            lambda: self.find(kind.STATEFUL_SETS, names.CONSENSUS)["status"]["currentRevision"] == revision
+        )
+
     async def lose_volumes(self) -> None:
         """Delete all PVCs, as deleting the namespace would. The etcd members then get new ones."""
         for name in list(self.server.objects.get(kind.PVCS.path, {})):
@@ -125,7 +139,8 @@ class FakeRegion:
         owner = {"uid": stateful_set["metadata"]["uid"]}
         metadata = {"name": name, "labels": {REVISION_LABEL: self.revision}, "ownerReferences": [owner]}
         status = {"podIP": self.etcd.address(ordinal), "conditions": [{"type": "Ready", "status": "True"}]}
-        return await self.server.put(kind.PODS.path, {"metadata": metadata, "status": status})
+        pod = {"metadata": metadata, "spec": {"nodeName": f"node-{ordinal}"}, "status": status}
+        return await self.server.put(kind.PODS.path, pod)
 
     async def _step(self) -> None:
         ready = int(self.ready)

@@ -9,13 +9,6 @@ from tests.harness.wait import until
 from tests.operator.fake_region import example_manifests, running_operator, simulated_region, waiting_api_pod
 
 
-async def update_members(fake, revision):
-    fake.revision = revision
-    await until(
-        lambda: fake.find(kind.STATEFUL_SETS, names.CONSENSUS)["status"]["currentRevision"] == revision
-    )
-
-
 @pytest.mark.slow
 async def test_rbac_roles_allow_exactly_what_the_operator_uses(tmp_path):
     roles = [
@@ -35,14 +28,14 @@ async def test_rbac_roles_allow_exactly_what_the_operator_uses(tmp_path):
             await until(lambda: fake.condition("Ready")[0] == "True" and fake.secret(names.DWCP_HOSTS))
             await fake.change_spec(dwcp_acp={"nodes": 11}, consensus_volume={"size": "6Gi"})
             await until(lambda: len(fake.etcd.voters) == 11)
-            await update_members(fake, "evicted")
+            await fake.update_members("evicted")
             unschedulable = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
             for ordinal in fake.etcd.voters:
                 pod = fake.find(kind.PODS, f"{names.CONSENSUS}-{ordinal}")
                 await fake.server.put(
                     kind.PODS.path, {**pod, "status": {"phase": "Pending", "conditions": [unschedulable]}}
                 )
-            await update_members(fake, "deleted")
+            await fake.update_members("deleted")
             without_key = {**fake.find(kind.SYSTEM_SECRETS, names.OPERATOR_AUTHORITY)["data"], "tls.key": ""}
             await fake.server.put(
                 kind.SYSTEM_SECRETS.path,

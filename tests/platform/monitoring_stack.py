@@ -27,6 +27,7 @@ _API_VERSION: Final = "monitoring.coreos.com/v1"
 _SELECTED_KINDS: Final = ("podMonitor", "probe", "rule", "scrapeConfig", "serviceMonitor")
 _POD_SECURITY: Final = {"runAsNonRoot": True, "runAsUser": 1000, "runAsGroup": 2000, "fsGroup": 2000}
 _READ: Final = ["get", "list", "watch"]
+_API_SERVER_METRICS: Final = "/metrics/slis"
 
 ALERTMANAGER_VERSION: Final = "v0.28.1"
 """Debian's version. Alertmanager's Go module cannot be built, because it lacks the compiled web UI."""
@@ -78,6 +79,23 @@ class Stack:
         """Return all objects except the monitor of the kubelets, whose scrapes need the most CPU time."""
         return [*self.prometheus_objects(), *self._alertmanager(pagerduty_url), *self._state_metrics()]
 
+    def api_server_monitor(self) -> Object:
+        """Return the monitor of the API server. The alerts need only `up`, so it scrapes a short page."""
+        endpoint = {
+            "port": "https",
+            "scheme": "https",
+            "path": _API_SERVER_METRICS,
+            "bearerTokenFile": "/var/run/secrets/kubernetes.io/serviceaccount/token",
+            "tlsConfig": {"insecureSkipVerify": True},
+        }
+        spec = {
+            "jobLabel": "component",
+            "namespaceSelector": {"matchNames": ["default"]},
+            "selector": {"matchLabels": {"component": "apiserver", "provider": "kubernetes"}},
+            "endpoints": [endpoint],
+        }
+        return self._object(_API_VERSION, "ServiceMonitor", "apiserver", spec=spec)
+
     def prometheus_objects(self) -> list[Object]:
         return [*self._operator(), *self._prometheus()]
 
@@ -113,6 +131,7 @@ class Stack:
         rules = [
             {"apiGroups": [""], "resources": ["nodes", "services", "endpoints", "pods"], "verbs": _READ},
             {"apiGroups": ["discovery.k8s.io"], "resources": ["endpointslices"], "verbs": _READ},
+            {"nonResourceURLs": [_API_SERVER_METRICS], "verbs": ["get"]},
         ]
         return [
             *self._account("prometheus", rules),

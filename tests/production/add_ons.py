@@ -112,7 +112,8 @@ def install_monitoring(platform: Platform) -> None:
         monitoring_stack.find_application(platform.fleet.root, ENVIRONMENT, REGION)
     )
     webhook = Webhook(url=f"http://{BRIDGE_ADDRESS}:{WEBHOOK_PORT}")
-    _apply(kubectl, stack.namespace, [*stack.alerting_objects(f"{webhook.url}/pagerduty"), WATCHDOG])
+    objects = stack.alerting_objects(f"{webhook.url}/pagerduty")
+    _apply(kubectl, stack.namespace, [*objects, stack.api_server_monitor(), WATCHDOG])
     create_receivers_secret(kubectl, webhook)
 
 

@@ -99,6 +99,12 @@ EVENTS: Final = {
         silent_failures.silence_store_node,
         prepare=store_outage.prepare,
     ),
+    # It is the last event, because the members can share a node afterwards.
+    "five-members": Event(
+        "A zone with two of five members goes silent",
+        silent_failures.lose_zone_of_five_members,
+        prepare=silent_failures.prepare_five_members,
+    ),
 }
 
 _TABLE_HEAD: Final = (

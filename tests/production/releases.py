@@ -16,6 +16,7 @@ from tests.platform.platform import Platform, wait_for, wait_for_pods
 from tests.pods import images
 from tests.pods.delivery import NAMESPACES
 from tests.production.clients import Clients
+from tests.production.members import routine_update
 from tests.production.pods import pod_uids
 
 SIMULATED: Final = {"New versions": f"the images of {VERSION} with new tags"}
@@ -78,7 +79,8 @@ def _current_hash(platform: Platform) -> str:
 
 def rolling(platform: Platform, _: Clients) -> None:
     use_strategy(platform, "rolling")
-    wait_for_release(platform, merge_release(platform))
+    with routine_update(platform):
+        wait_for_release(platform, merge_release(platform))
 
 
 def merge_api_change(platform: Platform) -> str:

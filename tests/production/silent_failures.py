@@ -12,8 +12,9 @@ from charts_py.contract import names
 from tests.harness.kubectl import is_ready, run
 from tests.harness.report import check_equal
 from tests.istio.mesh import GATEWAY
+from tests.platform.monitoring_scenario import PROMETHEUS
 from tests.platform.platform import Platform, wait_for, wait_for_pods
-from tests.production import failover, placement, store_outage
+from tests.production import failover, members, placement, store_outage
 from tests.production.clients import Clients
 from tests.production.fleet import LEADER_NODE, STORE_NODE
 from tests.production.pods import find_container, find_node, node_of, pod_on, pods_of
@@ -27,6 +28,12 @@ _FREEZE_SECONDS: Final = 40
 """Longer than the clients' leases, and too short for the liveness probe to restart a container."""
 
 _PARTITION_SECONDS: Final = 120
+
+_ZONE_OUTAGE_SECONDS: Final = 170
+"""Long enough for the zone's Prometheus to fire an alert, and too short for Kubernetes to evict it."""
+
+_LATE_PAGE_SECONDS: Final = 90
+"""The time in which an Alertmanager that has reconnected delivers its notifications."""
 
 
 def prepare_leader_node(platform: Platform, clients: Clients) -> None:
@@ -74,6 +81,39 @@ def silence_store_node(platform: Platform, clients: Clients) -> None:
         store_outage.check_routes(clients)
         store_outage.follow_runbook(platform, reconnect=outage.close)
     store_outage.wait_for_resolution()
+
+
+def prepare_five_members(platform: Platform, clients: Clients) -> None:
+    members.grow_to_five(platform)
+    for namespace, selector in (
+        (names.NAMESPACE, f"app={names.API}"),
+        (names.MONITORING_NAMESPACE, "app.kubernetes.io/name=prometheus"),
+    ):
+        placement.ensure_pod_on(platform, LEADER_NODE, namespace, selector)
+    wait_for("Prometheus reaches the API server", lambda: PROMETHEUS.query('up{job="apiserver"} == 1'))
+    placement.move_leader(platform, clients.api, LEADER_NODE)
+
+
+def lose_zone_of_five_members(platform: Platform, clients: Clients) -> None:
+    """Lose the zone with the leader, a second member and a Prometheus. Then return to three members."""
+    lost = [
+        pod["metadata"]["name"] for pod in pods_of(platform, names.CONSENSUS) if node_of(pod) == LEADER_NODE
+    ]
+    check_equal("the number of members in the lost zone", 2, len(lost))
+    clients.webhook.pagerduty.clear()
+
+    def degraded() -> str:
+        return str(members.region_condition(platform, "Degraded")["message"])
+
+    with _watched_from_every_zone(platform, clients, LEADER_NODE) as zones, ExitStack() as outage:
+        returns_at = time.monotonic() + _ZONE_OUTAGE_SECONDS
+        outage.enter_context(_node_lost(platform, LEADER_NODE, zones))
+        wait_for(f"the region reports {lost}", lambda: all(name in degraded() for name in lost), degraded)
+        time.sleep(max(0, returns_at - time.monotonic()))
+    time.sleep(_LATE_PAGE_SECONDS)
+    for alert in ("NovaCronConsensusQuorumLost", "NovaCronConsensusQuorumUnknown"):
+        check_equal(f"the page for {alert}", None, clients.webhook.incident(alert))
+    members.resize(platform, 3)
 
 
 def partition(platform: Platform, clients: Clients) -> None:

@@ -349,6 +349,11 @@ CONSENSUS_REINITIALIZED: Final = _gauge(
     "cluster, otherwise 0. Reported only by the operator's leader.",
     details="See [Re-initialized etcd cluster](../runbooks/novacron-consensus-founded-anew.md).",
 )
+ZONES_UNBALANCED: Final = _gauge(
+    "novacron_region_zones_unbalanced",
+    "1 if the etcd members are not spread evenly over the zones, otherwise 0. Reported only by the "
+    "operator's leader.",
+)
 ISSUED_CERTIFICATE_EXPIRY: Final = _gauge(
     "novacron_operator_certificate_end_timestamp_seconds",
     "Expiry time of a certificate that the operator issued.",

@@ -14,6 +14,7 @@ from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.settings.environment import Environment
 from charts_py.hub.application import LiveApplication, RolloutBlocker
+from charts_py.hub.diagnosis.notices import can_have_notice, read_notices
 from charts_py.hub.diagnosis.read import diagnose, inspected_resources, undiagnosed
 from charts_py.hub.diagnosis.result import Diagnosis
 from charts_py.hub.progress import Rollout
@@ -94,6 +95,15 @@ class Inspector:
         tasks = [each.task for each in self._inspections.values()]
         wait(tasks, timeout=max(0, deadline - time.monotonic()))
         return [self._with_result(rollout, is_final=True) for rollout in rollouts]
+
+    def notices(self, rollouts: Sequence[Rollout], deadline: float) -> list[str]:
+        """Return what the healthy regions report about themselves, such as unbalanced zones."""
+        contexts = {}
+        for rollout in rollouts:
+            for application in filter(can_have_notice, rollout.regions):
+                if context := context_of(application, self._fleet, self._hub.context):
+                    contexts[application] = context
+        return read_notices(self._hub.program, contexts, deadline)
 
     def close(self) -> None:
         for connection in self._connections.values():

@@ -140,6 +140,18 @@ def _none_reaches(selector: str, minimum: int) -> str:
     return f"absent({selector} >= {minimum})"
 
 
+_NO_LEADER: Final = _none_reaches(series(metrics.HAS_LEADER), 1)
+"""If all members are down, there is no series to compare, so absence counts as having no leader."""
+
+_PROMETHEUS_IS_CUT_OFF: Final = " and ".join(
+    f"avg({select('up', job)}) <= 0.5" for job in ('job="apiserver"', f'job="{names.CONSENSUS}"')
+)
+"""Prometheus reaches no majority of the API servers or of the members, as in a disconnected zone.
+
+It does not match if Prometheus does not scrape the API server.
+"""
+
+
 ALERTS: Final = (
     Alert(
         name="NovaCronApiDown",
@@ -284,13 +296,34 @@ ALERTS: Final = (
         name="NovaCronConsensusQuorumLost",
         app=names.CONSENSUS,
         severity="critical",
-        # If all members are down, there is no series to compare, so absence counts as quorum loss.
-        expression=_none_reaches(series(metrics.HAS_LEADER), 1),
+        expression=f"{_NO_LEADER} unless on () ({_PROMETHEUS_IS_CUT_OFF})",
         for_duration="1m",
         summary="etcd has lost its quorum, and the region rejects all writes",
         description="No etcd member has a leader, or Prometheus cannot reach any member. Do not delete any "
         "volumes.",
         triage_args=triage_command.get_objects("pods,pvc", names.CONSENSUS),
+    ),
+    Alert(
+        name="NovaCronConsensusQuorumUnknown",
+        app=names.CONSENSUS,
+        # The loss of two zones and the control plane looks the same, so a lasting case must page.
+        severity="critical",
+        expression=f"{_NO_LEADER} and on () ({_PROMETHEUS_IS_CUT_OFF})",
+        for_duration="5m",
+        summary="A Prometheus replica is cut off from etcd and from the Kubernetes API server",
+        description="This replica sees no etcd leader, and reaches at most half of the members. Either its "
+        "zone is disconnected and the other zones still accept writes, or most of the region is down.",
+        triage_args=triage_command.REGION,
+    ),
+    Alert(
+        name="NovaCronConsensusZonesUnbalanced",
+        app=names.OPERATOR,
+        expression=f"max({series(metrics.ZONES_UNBALANCED)}) > 0",
+        for_duration="15m",
+        summary="The etcd members are not spread evenly over the zones",
+        description="One zone has too many etcd members. Its loss can stop all writes, and its members may "
+        "not be scheduled after a restart. The NovaCronRegion status names the member to move.",
+        triage_args=triage_command.REGION,
     ),
     Alert(
         name="NovaCronConsensusFoundedAnew",

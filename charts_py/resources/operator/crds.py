@@ -71,6 +71,7 @@ _CONSENSUS_STATUS: Final = _object(
         "healthy": _integer("Number of voters that responded to the last health check."),
         "leader": string("Name of the pod that is the etcd leader."),
         "selector": string("Label selector of the etcd member pods, for the scale subresource."),
+        "updating": _boolean("True from the start of an update until its last member has caught up."),
         "wanted": _object(
             "Desired number of voters, and the inputs from which the operator derived it.",
             {

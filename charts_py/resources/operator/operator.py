@@ -72,9 +72,12 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def _cluster_rules(region: Region) -> list[dict[str, Any]]:
-    """Return the rules to check whether a StorageClass allows expansion, and which volumes have a backup."""
-    read_classes = rule("storage.k8s.io", ["storageclasses"], ["get"])
-    return [read_classes, *(coverage.CLUSTER_RULES if region.backup.enabled else ())]
+    """Return the rules to check the members' zones, volume expansion, and which volumes have a backup."""
+    return [
+        rule("storage.k8s.io", ["storageclasses"], ["get"]),
+        rule("", ["nodes"], _WATCH),
+        *(coverage.CLUSTER_RULES if region.backup.enabled else ()),
+    ]
 
 
 def _workload_rules(region: Region) -> list[dict[str, Any]]:
@@ -107,7 +110,7 @@ def _workload_rules(region: Region) -> list[dict[str, Any]]:
 
 def _member_update_rules() -> list[dict[str, Any]]:
     """Return the rules for replacing etcd pods. `kubectl scale` can add members that Git does not know."""
-    members = [f"{names.CONSENSUS}-{ordinal}" for ordinal in range(max(CONSENSUS_SIZES))]
+    members = names.consensus_members(max(CONSENSUS_SIZES))
     return [
         rule("", ["pods/eviction"], ["create"], *members),
         # Without a quorum, the disruption budget refuses to evict even a pod that keeps crashing.

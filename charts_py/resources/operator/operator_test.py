@@ -65,4 +65,5 @@ def test_with_cert_manager_operator_only_creates_the_token_and_reads_the_member_
 def test_cluster_role_is_read_only():
     (role,) = of_kind("ClusterRole")
 
-    assert {verb for rule in role["rules"] for verb in rule["verbs"]} == {"get"}
+    verbs = {resource: rule["verbs"] for rule in role["rules"] for resource in rule["resources"]}
+    assert verbs == {"storageclasses": ["get"], "nodes": ["list", "watch"]}

@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from enum import Enum
 from typing import Any, Final
 
+from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from dwcp_runtime.process.clocks import MAX_SKEW_SECONDS
 
@@ -21,9 +22,6 @@ ten minutes to receive a full database.
 
 MAX_MESSAGE_LENGTH: Final = 1024
 """Condition messages are truncated to this length. The components hold the full text."""
-
-ALL_READY: Final = "AllReady"
-"""The reason of the Ready condition if there is nothing else to report."""
 
 
 class ReconcileBlockedError(Exception):
@@ -118,7 +116,7 @@ def build_conditions(
     if not_ready:
         ready = make_condition("Ready", False, not_ready[0].reason, _join_messages([*not_ready, *notable]))
     else:
-        reason = notable[0].reason if notable else ALL_READY
+        reason = notable[0].reason if notable else names.ALL_READY
         ready = make_condition(
             "Ready",
             True,

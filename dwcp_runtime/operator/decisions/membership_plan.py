@@ -8,16 +8,28 @@ observed value. A higher value that the operator had no reason to write counts a
 The consensus agents change the membership one member at a time, and never in a way that lets one more failure
 stop the cluster. The operator only sets the desired number of voters and provides a pod for each member. It
 adds pods first and removes them last.
+
+A scale-down keeps the lowest ordinals, so these must be spread evenly over the zones. New pods are therefore
+scheduled in order, and a scale-down waits while the remaining members would be unbalanced.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import asdict, dataclass
 
+from charts_py.contract import names
+from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
 from dwcp_runtime.consensus_client.status import ClusterStatus
+from dwcp_runtime.operator.decisions.conditions import is_condition_true
+from dwcp_runtime.operator.decisions.zone_balance import (
+    Imbalance,
+    ZoneLayout,
+    find_imbalance,
+    unplaced_members,
+)
 
 
 def leader_report(reports: Iterable[ClusterStatus]) -> ClusterStatus | None:
@@ -74,6 +86,55 @@ def desired_voters(
 
 
 @dataclass(frozen=True, kw_only=True)
+class HeldScaleDown:
+    """A scale-down that must not start, because the remaining members are unbalanced or may be."""
+
+    voters: int
+    """The number of voters to keep meanwhile."""
+    imbalance: Imbalance | None
+    unplaced: Sequence[str]
+
+
+def held_scale_down(
+    desired: int, reports: Collection[ClusterStatus], layout: ZoneLayout
+) -> HeldScaleDown | None:
+    """Return why a scale-down to `desired` voters must wait. One that has started is never held."""
+    leader = leader_report(reports)
+    if leader is None:
+        return None
+    # While a member's volume is replaced, the cluster has one voter less.
+    current = len(leader.voters) + (len(leader.voters) + 1) % 2
+    current = min(current, leader.wanted_voters or current)
+    if not 1 < desired < current:
+        return None
+    imbalance, unplaced = find_imbalance(layout, desired), unplaced_members(layout, desired)
+    if imbalance is None and not unplaced:
+        return None
+    return HeldScaleDown(voters=current, imbalance=imbalance, unplaced=unplaced)
+
+
+def members_with_place(pods: Iterable[Manifest], pvcs: Iterable[Manifest]) -> set[str]:
+    """Return the members whose zone is decided, by their pod's node or by their volume."""
+    bound = {pvc["metadata"]["name"] for pvc in pvcs if text(pvc, "status", "phase") == "Bound"}
+    members = names.consensus_members(max(CONSENSUS_SIZES))
+    scheduled = {
+        pod["metadata"]["name"] for pod in pods if is_condition_true(pod.get("status"), "PodScheduled")
+    }
+    return {name for name in members if name in scheduled or names.consensus_claim(name) in bound}
+
+
+def _pods_to_run(desired: int, placed: Collection[str]) -> int:
+    """Return how many of the desired pods may exist, so that the scheduler places new members in order.
+
+    A member that has a volume never waits for a lower one, because the quorum may need it.
+    """
+    members = names.consensus_members(desired)
+    highest = max((count for count, name in enumerate(members, 1) if name in placed), default=0)
+    is_complete = all(name in placed for name in members[:highest])
+    return min(desired, highest + 1) if is_complete else highest
+
+
+@dataclass(frozen=True, kw_only=True)
 class ScaleStatefulSet:
     """Plan step: set the replicas of the consensus StatefulSet."""
 
@@ -90,7 +151,7 @@ class SetDesiredVoters:
 
 
 def next_step(
-    *, desired: int, pods: int, reports: Collection[ClusterStatus]
+    *, desired: int, pods: int, reports: Collection[ClusterStatus], placed: Collection[str]
 ) -> ScaleStatefulSet | SetDesiredVoters | None:
     """Return one step that is safe now, or None if there is nothing to do or it is necessary to wait.
 
@@ -98,19 +159,21 @@ def next_step(
         desired: The desired number of voters.
         pods: `spec.replicas` of the StatefulSet.
         reports: The status from each agent that responded.
+        placed: The result of `members_with_place`.
     """
     leader = leader_report(reports)
-    needed = max(desired, required_pods(reports))
-    if pods < needed:
+    allowed = max(_pods_to_run(desired, placed), required_pods(reports))
+    if pods < allowed:
         # Adding pods is always safe, because a new pod joins as a learner. It is also the only way to regain
         # quorum after the StatefulSet was recreated with one pod.
         return ScaleStatefulSet(
-            pods=needed, reason=f"the desired number of voters is {desired}, and each member needs a pod"
+            pods=allowed, reason=f"the desired number of voters is {desired}, and each member needs a pod"
         )
     if leader is None:
         return None
     if leader.wanted_voters != desired:
         return SetDesiredVoters(voters=desired, member=leader.name)
+    needed = max(desired, required_pods(reports))
     if pods > needed:
         # The cluster already knows the desired number, so no surplus pod can join any more.
         return ScaleStatefulSet(

@@ -1,13 +1,17 @@
 import pytest
 
+from charts_py.contract import names
 from dwcp_runtime.operator.decisions.membership_plan import (
     ScaleStatefulSet,
     SetDesiredVoters,
     desired_voters,
+    held_scale_down,
+    members_with_place,
     next_step,
     recorded_voters,
 )
 from tests.fakes.consensus_statuses import cluster_status
+from tests.fakes.zone_layouts import layout
 
 
 class FakeRegion:
@@ -91,8 +95,10 @@ def member_report(*ordinals, desired=None, **overrides):
     return cluster_status(*ordinals, wanted_voters=desired, **overrides)
 
 
-def step(desired, pods, *reports):
-    result = next_step(desired=desired, pods=pods, reports=reports)
+def step(desired, pods, *reports, placed=None):
+    """By default, every pod has a node."""
+    members = [f"{names.CONSENSUS}-{ordinal}" for ordinal in (range(pods) if placed is None else placed)]
+    result = next_step(desired=desired, pods=pods, reports=reports, placed=members)
     match result:
         case ScaleStatefulSet():
             return f"{result.pods} pods"
@@ -104,7 +110,8 @@ def step(desired, pods, *reports):
 @pytest.mark.parametrize(
     ("desired", "pods", "report", "expected"),
     [
-        (3, 1, member_report(0), "3 pods"),
+        (3, 1, member_report(0), "2 pods"),
+        (3, 2, member_report(0), "3 pods"),
         (3, 3, member_report(0), "3 voters"),
         (3, 3, member_report(0, desired=3), "rest"),
         (3, 3, member_report(0, 1, 2, desired=3), "rest"),
@@ -136,3 +143,50 @@ def test_stale_follower_report_does_not_restore_a_pod():
     stale = member_report(0, 1, 2, 3, 4, held=False)
 
     assert step(3, 3, stale, member_report(0, 1, 2, desired=3)) == "rest"
+
+
+def test_next_pod_is_created_only_when_the_previous_ones_have_a_node():
+    report = member_report(0, 1, 2, desired=7)
+
+    assert step(7, 1, placed=()) == "rest"
+    assert step(7, 4, report, placed=range(3)) == "rest"
+    assert step(7, 4, report, placed=range(4)) == "5 pods"
+
+
+def test_members_with_a_volume_get_their_pods_while_a_lower_one_has_no_node():
+    assert step(5, 1, placed=(2, 3, 4)) == "5 pods"
+
+
+def test_member_has_a_place_once_it_is_scheduled_or_its_volume_is_bound():
+    members = names.consensus_members(4)
+    pods = [
+        {"metadata": {"name": name}, "status": {"conditions": [{"type": "PodScheduled", "status": status}]}}
+        for name, status in ((members[0], "True"), (members[1], "False"))
+    ]
+    pvcs = [
+        {"metadata": {"name": names.consensus_claim(name)}, "status": {"phase": phase}}
+        for name, phase in ((members[2], "Bound"), (members[3], "Pending"))
+    ]
+
+    assert members_with_place(pods, pvcs) == {members[0], members[2]}
+
+
+@pytest.mark.parametrize(
+    ("zones", "desired", "report", "kept"),
+    [
+        (layout("abcabca"), 5, member_report(*range(7), desired=7), None),
+        (layout("abcccab"), 5, member_report(*range(7), desired=7), 7),
+        (layout("abcccab"), 3, member_report(*range(7), desired=7), None),
+        (layout("abcccab"), 1, member_report(*range(7), desired=7), None),
+        (layout("aaaaaaa", zones="a"), 5, member_report(*range(7), desired=7), None),
+        # Member 4 is being moved.
+        (layout("abcc-ab"), 5, member_report(0, 1, 2, 3, 5, 6, desired=7), 7),
+        # The scale-down has started.
+        (layout("abcccab"), 5, member_report(*range(6), desired=5), None),
+        # A scale-up that never happened is reverted.
+        (layout("aab-"), 3, member_report(0, 1, 2, desired=5), None),
+    ],
+)
+def test_scale_down_is_held_only_while_the_remaining_members_may_be_unbalanced(zones, desired, report, kept):
+    held = held_scale_down(desired, [report], zones)
+    assert (held and held.voters) == kept

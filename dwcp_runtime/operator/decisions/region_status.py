@@ -21,9 +21,10 @@ from dwcp_runtime.operator.decisions.conditions import (
     format_time,
     parse_time,
 )
-from dwcp_runtime.operator.decisions.membership_plan import DesiredVoters, leader_report
+from dwcp_runtime.operator.decisions.membership_plan import DesiredVoters, HeldScaleDown, leader_report
 from dwcp_runtime.operator.decisions.stuck_pods import StuckPod, summarize_stuck_pods
-from dwcp_runtime.operator.decisions.update_plan import Wait
+from dwcp_runtime.operator.decisions.update_plan import Wait, is_outdated
+from dwcp_runtime.operator.decisions.zone_balance import Imbalance
 
 CERTIFICATE_WARNING_SECONDS: Final = 14 * 86400.0
 
@@ -44,6 +45,9 @@ class RegionObservations:
     desired: DesiredVoters | None = None
     """The desired number of voters, or None before it has been decided."""
     update_wait: Wait | None = None
+    held_scale_down: HeldScaleDown | None = None
+    imbalance: Imbalance | None = None
+    member_pods: Sequence[Manifest] = ()
     certificates: Mapping[str, float | None] = field(default_factory=dict)
     """The expiry of each Secret's certificate as a Unix timestamp, or None if it has no certificate yet."""
     foreign_secrets: tuple[str, ...] = ()
@@ -127,6 +131,7 @@ def build_status(region: Manifest, observed: RegionObservations, now: float) -> 
         *_volume_health(observed),
         *_version_health(spec["version"], observed),
         *([observed.notice] if observed.notice else []),
+        *_zone_health(voters, observed),
         *(
             ComponentHealth(Health.READY, "ClocksDiffer", each, notable=True)
             for each in observed.clock_warnings
@@ -134,6 +139,8 @@ def build_status(region: Manifest, observed: RegionObservations, now: float) -> 
     ]
     ready = all(health.state is Health.READY for health in components)
     members = {**_consensus_status(observed, previous), **desired_entry}
+    if _is_updating(observed, previous):
+        members["updating"] = True
     missing = abs(voters - members.get("members", 0))
     progress = {} if ready else _progress(_count_outdated_pods(observed) + missing, previous, now)
     status: dict[str, Any] = {
@@ -209,6 +216,10 @@ def _consensus_health(
     if observed.stateful_set is None:
         return ComponentHealth(Health.PROGRESSING, "ConsensusMissing", "the StatefulSet does not exist yet")
     leader = leader_report(observed.reports)
+    is_updating = _is_updating(observed, previous)
+    if leader is None and is_updating and _is_only_member_starting(observed, previous):
+        message = "the only member restarts for an update, and requests fail until it is ready"
+        return ComponentHealth(Health.PROGRESSING, "ConsensusRollsOut", message)
     if _is_running_but_unreachable(observed, previous):
         return ComponentHealth(
             Health.DEGRADED,
@@ -236,18 +247,60 @@ def _consensus_health(
     if observed.update_wait is not None:
         message = f"{voter_count}, and the update waits because {observed.update_wait.reason}"
         return ComponentHealth(Health.PROGRESSING, "UpdateWaits", message)
-    if unreachable and workload_status.has_one_revision(observed.stateful_set):
+    if unreachable and not is_updating:
         return ComponentHealth(Health.DEGRADED, "MembersAway", f"{voter_count}, and {problem}")
+    if observed.held_scale_down is not None:
+        return ComponentHealth(Health.PROGRESSING, "ScaleDownWaits", voter_count)
     if len(voters) != desired or learners:
         waits = f": {'; '.join(leader.waiting_for)}" if leader.waiting_for else ""
         joining = f", {learners} joining" if learners else ""
         return ComponentHealth(Health.PROGRESSING, "MembersChange", f"{voter_count}{joining}{waits}")
     if (
-        not workload_status.is_rolled_out(observed.stateful_set)
+        unreachable
+        or not workload_status.is_rolled_out(observed.stateful_set)
         or workload_status.desired_replicas(observed.stateful_set) != desired
     ):
         return ComponentHealth(Health.PROGRESSING, "ConsensusRollsOut", f"{voter_count}, and {problem}")
     return ComponentHealth(Health.READY, "ConsensusReady", voter_count)
+
+
+def _is_updating(observed: RegionObservations, previous: Mapping[str, Any]) -> bool:
+    """Return whether an update of the members has started, and its last member has not caught up yet.
+
+    The StatefulSet shows no trace of an update once the last pod is recreated, so the status remembers it.
+    """
+    if observed.stateful_set is None:
+        return False
+    status = workload_status.status_of(observed.stateful_set)
+    revision = status.get("updateRevision", "")
+    if revision != status.get("currentRevision", ""):
+        return True
+    if revision and any(is_outdated(pod, revision) for pod in observed.member_pods):
+        return True
+    leader = leader_report(observed.reports)
+    all_reachable = leader is not None and all(voter.reachable for voter in leader.voters)
+    is_complete = all_reachable and workload_status.is_rolled_out(observed.stateful_set)
+    return bool((previous.get("consensus") or {}).get("updating")) and not is_complete
+
+
+def _is_only_member_starting(observed: RegionObservations, previous: Mapping[str, Any]) -> bool:
+    is_broken = any(pod.app == names.CONSENSUS and not pod.needs_events for pod in observed.stuck_pods)
+    return (previous.get("consensus") or {}).get("members") == 1 and not is_broken
+
+
+def _zone_health(desired: int, observed: RegionObservations) -> Iterator[ComponentHealth]:
+    """Report at most one imbalance, so that the status never asks for two different moves."""
+    held = observed.held_scale_down
+    if held is not None and held.imbalance is not None:
+        message = f"zones: the scale-down to {desired} etcd members waits. It would leave {held.imbalance}"
+        yield ComponentHealth(Health.DEGRADED, "ScaleDownWaits", message)
+    elif held is not None:
+        message = f"zones: the scale-down waits for a node for {', '.join(held.unplaced)}"
+        yield ComponentHealth(Health.PROGRESSING, "ScaleDownWaits", message)
+    elif observed.imbalance is not None:
+        # The region works, and an unhealthy one would stop the rollouts to all later regions.
+        message = f"zones: the etcd members are unbalanced, with {observed.imbalance}"
+        yield ComponentHealth(Health.READY, "ZonesUnbalanced", message, notable=True)
 
 
 def _voter_count(voters: int, unreachable: int, desired: int) -> str:
@@ -289,7 +342,9 @@ def _leaderless_health(observed: RegionObservations, *, bootstrapped: bool) -> C
     )
     detail = f": {'; '.join(waits)}" if waits else ""
     members = {member.name: member.reachable for report in observed.reports for member in report.members}
-    if members and sum(members.values()) >= quorum(len(members)):
+    # The agents are not polled at one instant, so each can name another member while the leadership moves.
+    has_quorum = any(report.has_quorum for report in observed.reports)
+    if has_quorum or (members and sum(members.values()) >= quorum(len(members))):
         return ComponentHealth(Health.PROGRESSING, "ConsensusElects", f"no leader is known yet{detail}")
     if members or bootstrapped:
         return ComponentHealth(
@@ -352,7 +407,7 @@ def _consensus_status(observed: RegionObservations, previous: Mapping[str, Any])
     selector = f"{labels.APP}={names.CONSENSUS}"
     last_known: Mapping[str, Any] = previous.get("consensus") or {}
     if _is_running_but_unreachable(observed, previous):
-        return dict(last_known)
+        return {key: value for key, value in last_known.items() if key != "updating"}
     if leader is None:
         last = {key: last_known[key] for key in ("members", "quorum") if key in last_known}
         return {**last, "healthy": 0, "selector": selector}

@@ -4,6 +4,7 @@ from dataclasses import replace
 import pytest
 
 from charts_py.contract import names
+from dwcp_runtime.consensus_client.status import Role
 from dwcp_runtime.operator.decisions.conditions import (
     PROGRESS_DEADLINE_SECONDS,
     ComponentHealth,
@@ -14,6 +15,7 @@ from dwcp_runtime.operator.decisions.conditions import (
 from dwcp_runtime.operator.decisions.membership_plan import DesiredVoters
 from dwcp_runtime.operator.decisions.region_status import RegionObservations, build_status, last_progress_time
 from dwcp_runtime.operator.decisions.stuck_pods import StuckPod
+from dwcp_runtime.operator.decisions.update_plan import REVISION_LABEL
 from tests.fakes.consensus_statuses import cluster_status
 
 NOW = 1_800_000_000.0
@@ -422,3 +424,57 @@ def test_notable_component_sets_the_reason_of_a_ready_region():
     assert conditions(replace(HEALTHY, notice=reinitialized))["Ready"] == ("True", "FoundedAnew")
     assert message(replace(HEALTHY, notice=reinitialized)).startswith("no keys; consensus: 3 of 3")
     assert message(replace(HEALTHY, notice=reinitialized, store=None)).endswith("does not exist yet; no keys")
+
+
+OUTDATED_POD = {"metadata": {"labels": {REVISION_LABEL: "b"}}}
+LAST_POD_STARTS = replace(HEALTHY, stateful_set=POD_FAILING, reports=(report(unreachable=(2,)),))
+
+
+def reasons_in_turn(*observations, region=REGION):
+    """Return the reason of each status, and whether it is degraded."""
+    status, reasons = {}, []
+    for observed in observations:
+        status = build_status({**region, "status": status}, observed, NOW)
+        ready, _, degraded = status["conditions"]
+        reasons.append((ready["reason"], degraded["status"] == "True"))
+    return reasons
+
+
+@pytest.mark.parametrize(
+    "before_the_last_restart",
+    [
+        replace(HEALTHY, stateful_set=POD_RESTARTING),
+        # After a revert, the revisions are equal from the start.
+        replace(HEALTHY, stateful_set=with_status(MEMBERS, updatedReplicas=2), member_pods=[OUTDATED_POD]),
+    ],
+)
+def test_update_is_not_degraded_until_its_last_member_has_caught_up(before_the_last_restart):
+    ready_before_the_report = replace(LAST_POD_STARTS, stateful_set=MEMBERS)
+    update = (before_the_last_restart, LAST_POD_STARTS, LAST_POD_STARTS, ready_before_the_report)
+
+    assert reasons_in_turn(*update, HEALTHY, LAST_POD_STARTS) == [
+        *[("ConsensusRollsOut", False)] * 4,
+        ("AllReady", False),
+        ("MembersAway", True),
+    ]
+
+
+def test_update_of_the_only_member_is_degraded_only_if_its_pod_is_broken():
+    region = {**REGION, "spec": {**REGION["spec"], "dwcp": {"acp": {"nodes": 1}}}}
+    stateful_set = workload(replicas=1, updateRevision="a", currentRevision="a")
+    outdated = replace(
+        HEALTHY, stateful_set=stateful_set, reports=(report(voters=1),), member_pods=[OUTDATED_POD]
+    )
+    starting = replace(HEALTHY, stateful_set=stateful_set, reports=())
+
+    assert reasons_in_turn(outdated, starting, replace(starting, stuck_pods=(NO_NODE,)), region=region) == [
+        ("ConsensusRollsOut", False),
+        ("ConsensusRollsOut", False),
+        ("QuorumLost", True),
+    ]
+
+
+def test_leadership_transfer_between_two_polls_is_not_a_lost_quorum():
+    follower = replace(report(unreachable=(1, 2)), role=Role.FOLLOWER)
+
+    assert conditions(replace(HEALTHY, reports=(follower,)))["Ready"] == ("False", "ConsensusElects")

@@ -12,7 +12,7 @@ certain it is that a replacement helps, the longer the limit.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from charts_py.contract import names
@@ -23,6 +23,7 @@ from dwcp_runtime.consensus_client.status import ClusterStatus, MemberStatus, Ph
 from dwcp_runtime.operator.decisions.conditions import find_condition, parse_time
 from dwcp_runtime.operator.decisions.membership_plan import leader_report
 from dwcp_runtime.operator.decisions.stuck_pods import find_stuck_pods
+from dwcp_runtime.operator.decisions.zone_balance import ZoneLayout, can_return
 
 REVISION_LABEL: Final = "controller-revision-hash"
 
@@ -65,6 +66,7 @@ class UpdateState:
     desired_voters: int
     min_ready_seconds: float
     now: float
+    layout: ZoneLayout = field(default_factory=ZoneLayout)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -79,6 +81,10 @@ class Wait:
     reason: str
 
 
+def is_outdated(pod: Manifest, revision: str) -> bool:
+    return text(pod, "metadata", "labels", REVISION_LABEL) != revision
+
+
 def member_pod(pod: Manifest, revision: str, now: float) -> MemberPod:
     """Summarize a pod of the StatefulSet, whose current template has the given revision."""
     metadata = pod["metadata"]
@@ -87,7 +93,7 @@ def member_pod(pod: Manifest, revision: str, now: float) -> MemberPod:
     states = {each["name"]: each.get("state", {}) for each in mappings(pod, "status", "containerStatuses")}
     return MemberPod(
         name=metadata["name"],
-        outdated=text(metadata, "labels", REVISION_LABEL) != revision,
+        outdated=is_outdated(pod, revision),
         ready=readiness.get("status") == "True" and not deleted,
         readiness_changed_at=parse_time(readiness.get("lastTransitionTime") or created),
         created_at=parse_time(created),
@@ -200,12 +206,15 @@ def _obstacle(state: UpdateState, candidate: MemberPod, view: ClusterStatus | No
     for name, report in state.reports.items():
         if name != candidate.name and _restarts_itself(report):
             return f"{name} must first restart etcd to apply new timeouts or certificates"
+    if not can_return(state.layout, candidate.name):
+        # The region's status adds which member to move.
+        return f"{candidate.name} would stay Pending after a restart, as its zone has too many members"
     return None
 
 
 def _unavailable_members(state: UpdateState, candidate: MemberPod, view: ClusterStatus | None) -> set[str]:
     """Return the pods that are missing or not yet stably ready, and the other voters that do not serve."""
-    down = {f"{names.CONSENSUS}-{ordinal}" for ordinal in range(state.replicas)}
+    down = set(names.consensus_members(state.replicas))
     for pod in state.pods:
         if pod.ready and state.now - pod.readiness_changed_at >= state.min_ready_seconds:
             down.discard(pod.name)

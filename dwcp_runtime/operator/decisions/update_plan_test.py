@@ -19,6 +19,7 @@ from dwcp_runtime.operator.decisions.update_plan import (
     member_pod,
     next_update_step,
 )
+from tests.fakes.zone_layouts import layout
 
 
 def name(ordinal):
@@ -180,3 +181,12 @@ def test_a_good_template_reaches_every_member():
         ):
             letters[int(step.name[-1])] = "H"
         assert set(letters) == {"H"}
+
+
+def test_update_keeps_a_member_that_could_not_be_scheduled_again():
+    def step(letters, zones):
+        return next_update_step(replace(cluster(letters), layout=layout(zones)))
+
+    assert step("Hhhhh", "abccc") == ReplacePod(name=name(1), evict=True)
+    assert f"{name(2)} would stay Pending" in step("HHhhh", "abccc").reason
+    assert step("HHhhH", "abcca") == ReplacePod(name=name(2), evict=True)

@@ -155,15 +155,11 @@ def is_observed(workload: Manifest) -> bool:
     return bool(status_of(workload).get("observedGeneration", 0) >= workload["metadata"]["generation"])
 
 
-def has_one_revision(workload: Manifest) -> bool:
-    """Return whether all pods of a StatefulSet have the current revision."""
-    status = status_of(workload)
-    return is_observed(workload) and status.get("updateRevision") == status.get("currentRevision")
-
-
 def is_rolled_out(workload: Manifest) -> bool:
     """Return whether a StatefulSet's update is complete. After a revert, the revisions are equal at once."""
-    return has_one_revision(workload) and all_pods_updated(workload)
+    status = status_of(workload)
+    has_one_revision = status.get("updateRevision") == status.get("currentRevision")
+    return is_observed(workload) and has_one_revision and all_pods_updated(workload)
 
 
 def all_pods_updated(workload: Manifest) -> bool:

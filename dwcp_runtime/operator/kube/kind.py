@@ -61,6 +61,7 @@ def object_reference(manifest: Manifest) -> dict[str, str]:
 
 
 NAMESPACES: Final = Kind("v1", "Namespace", None)
+NODES: Final = Kind("v1", "Node", None)
 REGIONS: Final = Kind(names.API_VERSION, "NovaCronRegion")
 CLUSTERS: Final = Kind(names.API_VERSION, "NovaCronCluster")
 FEDERATIONS: Final = Kind(names.API_VERSION, "DWCPFederation")

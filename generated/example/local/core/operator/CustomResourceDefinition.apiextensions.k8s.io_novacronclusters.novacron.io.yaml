@@ -486,6 +486,9 @@ spec:
                   selector:
                     type: string
                     description: Label selector of the etcd member pods, for the scale subresource.
+                  updating:
+                    type: boolean
+                    description: True from the start of an update until its last member has caught up.
                   wanted:
                     type: object
                     description: Desired number of voters, and the inputs from which the operator derived it.

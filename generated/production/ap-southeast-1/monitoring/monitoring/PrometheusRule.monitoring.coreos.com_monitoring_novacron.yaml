@@ -173,7 +173,7 @@ spec:
           CLUSTER=ap-southeast-1 POD={{ $labels.pod }} NAMESPACE={{ $labels.namespace }} CONTAINER={{ $labels.container }}; kubectl --context $CLUSTER logs $POD -n $NAMESPACE -c $CONTAINER --previous --tail=50
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-crash-loop.md
     - alert: NovaCronConsensusQuorumLost
-      expr: absent(novacron_consensus_has_leader{job="novacron-consensus"} >= 1)
+      expr: absent(novacron_consensus_has_leader{job="novacron-consensus"} >= 1) unless on () (avg(up{job="apiserver"}) <= 0.5 and avg(up{job="novacron-consensus"}) <= 0.5)
       for: 1m
       labels:
         severity: critical
@@ -185,6 +185,32 @@ spec:
           No etcd member has a leader, or Prometheus cannot reach any member. Do not delete any volumes.
           CLUSTER=ap-southeast-1; kubectl --context $CLUSTER get pods,pvc -n novacron -l app=novacron-consensus -o wide
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-consensus-quorum-lost.md
+    - alert: NovaCronConsensusQuorumUnknown
+      expr: absent(novacron_consensus_has_leader{job="novacron-consensus"} >= 1) and on () (avg(up{job="apiserver"}) <= 0.5 and avg(up{job="novacron-consensus"}) <= 0.5)
+      for: 5m
+      labels:
+        severity: critical
+        environment: production
+        region: ap-southeast-1
+      annotations:
+        summary: A Prometheus replica is cut off from etcd and from the Kubernetes API server
+        description: |-
+          This replica sees no etcd leader, and reaches at most half of the members. Either its zone is disconnected and the other zones still accept writes, or most of the region is down.
+          CLUSTER=ap-southeast-1; kubectl --context $CLUSTER get novacronregions -n novacron
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-consensus-quorum-unknown.md
+    - alert: NovaCronConsensusZonesUnbalanced
+      expr: max(novacron_region_zones_unbalanced{job="novacron-operator"}) > 0
+      for: 15m
+      labels:
+        severity: warning
+        environment: production
+        region: ap-southeast-1
+      annotations:
+        summary: The etcd members are not spread evenly over the zones
+        description: |-
+          One zone has too many etcd members. Its loss can stop all writes, and its members may not be scheduled after a restart. The NovaCronRegion status names the member to move.
+          CLUSTER=ap-southeast-1; kubectl --context $CLUSTER get novacronregions -n novacron
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-consensus-zones-unbalanced.md
     - alert: NovaCronConsensusFoundedAnew
       expr: max(novacron_region_founded_anew{job="novacron-operator"}) > 0
       for: 1m
