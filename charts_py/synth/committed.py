@@ -17,15 +17,22 @@ from pathlib import Path
 from charts_py.contract import names
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.region import Region
 from charts_py.contract.repository import is_moved_copy, path_in_region
 from charts_py.inputs import git
 from charts_py.output.canonical import provenance_header
 from charts_py.output.file_names import identity_of_file
 from charts_py.resources.argocd.deployed import HUB, Deployed, combined
 from charts_py.resources.argocd.projects import Grants
-from charts_py.synth.generated_version import Version, forgotten_on_disk, read_commit, read_disk
+from charts_py.synth.account_history import CommittedAccount, read_account_history, read_applied_accounts
+from charts_py.synth.generated_version import (
+    Version,
+    forgotten_on_disk,
+    read_commit,
+    read_disk,
+    read_regions_on_disk,
+)
 from charts_py.synth.grant_history import GrantHistory, read_grant_history
-from charts_py.synth.role_history import CommittedRole, read_role_history
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -42,8 +49,8 @@ class Committed:
     last_removed: Version | None = None
     """The parent of the last commit, with only the files that the last commit removed."""
     grants: GrantHistory = field(default_factory=GrantHistory)
-    roles: Mapping[str, Sequence[CommittedRole]] = field(default_factory=dict)
-    """The PostgreSQL roles of `add_database`, by `Region.path`."""
+    accounts: Mapping[str, Sequence[CommittedAccount]] = field(default_factory=dict)
+    """The accounts that the next commit must declare or disable, by `Region.path`."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -82,8 +89,30 @@ def read_committed(root: Path, branches: Collection[str], *, forget_removed: boo
 
     earlier = list(filter(None, (*history.merge_bases, history.grandparent)))
     grants = read_grant_history(history.parents, earlier, forgets=forgets)
-    roles = read_role_history(history.parents, earlier, forgets=forgets)
-    return replace(_combine(history, forgotten), grants=grants, roles=roles)
+    accounts = read_account_history(history.parents, earlier, forgets=forgets)
+    return replace(_combine(history, forgotten), grants=grants, accounts=accounts)
+
+
+def with_applied_accounts(
+    committed: Committed, root: Path, regions: Sequence[Region], *, forget_removed: bool
+) -> Committed:
+    """Add the accounts of the regions that Argo CD does not sync. They have no other records."""
+    paths = [
+        region.path
+        for region in regions
+        if not region.synced_by_argocd and (region.postgresql or region.redis)
+    ]
+    if not paths:
+        return committed
+
+    root = root.absolute()
+    history = _read_history(root, branches=())
+    earlier = [history.grandparent] if history.grandparent else []
+    on_disk = read_regions_on_disk(root, paths)
+    applied = read_applied_accounts(on_disk, history.parents, earlier, forgets=forget_removed)
+    return replace(
+        committed, accounts={**committed.accounts, **{path: applied.get(path, ()) for path in paths}}
+    )
 
 
 def forgotten_text(committed: Committed) -> bytes:

@@ -30,7 +30,7 @@ from charts_py.resources.argocd.layers import (
 from charts_py.resources.argocd.patches import refuse_unknown_layers
 from charts_py.synth.committed import Committed, forgotten_text
 from charts_py.synth.delete_hooks import refuse_delete_hooks
-from charts_py.synth.disabled_roles import with_disabled_roles
+from charts_py.synth.disabled_accounts import with_disabled_accounts
 from charts_py.synth.grant_history import missing_access_warnings
 from charts_py.synth.kept_grants import with_kept_grants, without_revoking_patches
 from charts_py.synth.overrides import Overrides
@@ -133,8 +133,8 @@ def build_tree(
     written = {}
     for region in regions:
         path = region.path
-        kept = with_kept_grants(by_name[region.environment], region, builds[path], committed.grants)
-        written[path] = with_disabled_roles(region, kept.built, committed.roles.get(path, ()))
+        kept = with_kept_grants(by_name[region.environment], region, builds, committed.grants)
+        written[path] = with_disabled_accounts(region, kept.built, committed.accounts.get(path, ()))
         findings_by_cluster[path] = without_revoking_patches(findings_by_cluster[path], region, kept.revoked)
     fleet = _BuiltFleet(environments=environments, regions=regions, builds=written)
 

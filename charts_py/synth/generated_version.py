@@ -68,6 +68,12 @@ def read_disk(root: Path) -> Version:
     return replace(version, paths=_list_files(root, GENERATED))
 
 
+def read_regions_on_disk(root: Path, regions: Iterable[str]) -> Version:
+    """Return the working tree's files of these regions, each given as `ENVIRONMENT/REGION`."""
+    paths = [path for region in regions for path in _list_files(root, f"{GENERATED}/{region}")]
+    return Version(deployed=Deployed(), paths=paths, read=partial(_read_files, root), forgotten=None)
+
+
 def forgotten_on_disk(root: Path) -> int | None:
     """Return the count in the working tree's `FORGOTTEN_FILE`, or None if there is none."""
     (content,) = _read_files(root, [_FORGOTTEN_PATH])

@@ -1,14 +1,16 @@
 """Keep the access that a chart no longer declares, because a region can still run an earlier release. No I/O.
 
 The files of a kept grant do not change, so the cluster sees no update and generates no new password.
+When the chart itself is removed and no override runs it, its grants are revoked.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
+from charts_py.contract import names
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
@@ -34,13 +36,17 @@ class WithGrants(NamedTuple):
 
 
 def with_kept_grants(
-    environment: Environment, region: Region, built: BuildResult, history: GrantHistory
+    environment: Environment, region: Region, builds: Mapping[str, BuildResult], history: GrantHistory
 ) -> WithGrants:
-    """Add the kept grants, and the record of each chart that has or had grants, to a region's files."""
+    """Add the kept grants, and the record of each chart that has or had grants, to a region's files.
+
+    `builds` has all regions, by `Region.path`.
+    """
+    built = builds[region.path]
     if not (region.runtime and region.synced_by_argocd):
         return WithGrants(built)
 
-    removed = list(_removed_grants(environment, region, built, history))
+    removed = list(_removed_grants(environment, region, builds, history))
     files, objects = dict(built.files), dict(built.objects)
     for path, file in _kept_files(removed, built).items():
         files[path], objects[path] = file.content, (file.manifest,)
@@ -79,7 +85,7 @@ def _declaring_owners(region: Region, built: BuildResult) -> Iterator[Owner]:
 
 
 def _removed_grants(
-    environment: Environment, region: Region, built: BuildResult, history: GrantHistory
+    environment: Environment, region: Region, builds: Mapping[str, BuildResult], history: GrantHistory
 ) -> Iterator[CommittedGrant]:
     """Yield each earlier grant that the app no longer declares and that needs a record, in its new state."""
     in_parents = history.in_parents.get(region.path, ())
@@ -87,6 +93,7 @@ def _removed_grants(
     if not in_parents and not in_earlier:
         return
 
+    built = builds[region.path]
     declared = access_grants.grants_in(built.manifests)
     namespaces = {ObjectId.of(manifest).namespace for manifest in built.manifests}
     pinned = _pinned_layers(environment, history)
@@ -104,7 +111,10 @@ def _removed_grants(
         if history.forgets and not is_needed and not is_deleted:
             continue
         is_revoked = (
-            is_deleted or committed.state is State.REVOKED or not _can_sync(region, grant, namespaces)
+            is_deleted
+            or committed.state is State.REVOKED
+            or not _can_sync(region, grant, namespaces)
+            or not _is_running(committed.owner.layer, environment, builds)
         )
         yield replace(committed, state=State.REVOKED if is_revoked else State.KEPT)
 
@@ -118,6 +128,20 @@ def _pinned_layers(environment: Environment, history: GrantHistory) -> set[str]:
     """Return the layers with an override in any region, because it can also hold the other regions."""
     committed = {each.layer for each in history.pinned if each.environment == environment.name}
     return committed | {name for name, settings in environment.argocd.layers.items() if settings.overrides}
+
+
+def _is_running(layer: str, environment: Environment, builds: Mapping[str, BuildResult]) -> bool:
+    """Return whether any region has the chart, or has an override that may still run it.
+
+    Earlier overrides do not count: the result would change with a later commit that touches nothing.
+    """
+    overridden = {name for name, settings in environment.argocd.layers.items() if settings.overrides}
+    if not overridden.isdisjoint((layer, names.APP_PART)):
+        return True
+    directories = (f"{layer}/", f"core/{layer}/")
+    return any(
+        path.startswith(directories) for region in environment.regions for path in builds[region.path].objects
+    )
 
 
 def _is_deleted_by_patch(region: Region, grant: Grant) -> bool:

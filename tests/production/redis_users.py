@@ -20,7 +20,7 @@ _TIMEOUT_SECONDS: Final = 180
 
 
 def check_last_user_is_revoked(kubectl: Kubectl) -> None:
-    """Add two teams' users, and remove them one by one. Each removal waits a minute for the list's refresh.
+    """Add two teams' users, disable one, and delete the other. The list is refreshed once a minute.
 
     Raises:
         WaitTimeoutError: A team got no password, or the list does not have exactly the remaining users.
@@ -36,7 +36,9 @@ def check_last_user_is_revoked(kubectl: Kubectl) -> None:
         kubectl.apply(user_list)
         _wait_for_list(kubectl, "the list has both Redis users", {first, last})
 
-        _prune(kubectl, redis.manifests(_FIRST))
+        # A region without Argo CD gets these objects instead of a deletion.
+        (password,) = filter(redis.is_enabled, redis.manifests(_FIRST))
+        kubectl.apply(redis.disabled_user(password))
         _wait_for_list(kubectl, "the list keeps only the other team's Redis user", {last})
 
         _prune(kubectl, redis.manifests(_LAST))

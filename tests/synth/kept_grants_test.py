@@ -226,13 +226,46 @@ def test_access_is_not_kept_without_the_controller_of_its_objects(fleet):
     assert {name.partition(".")[0] for name in fleet.grants()} == {"NetworkPolicy"}
 
 
-def test_access_of_a_removed_chart_is_kept_and_can_be_declared_again(fleet):
+@pytest.mark.parametrize("mode", ["hub", "per-cluster"])
+def test_removed_chart_loses_its_access_and_can_declare_it_again(fleet, mode):
+    with fleet.editing() as settings:
+        settings["argocd"]["mode"] = mode
+    fleet.commit()
     before, record = fleet.grants(), (fleet.root / RECORD).read_text()
     shutil.rmtree(fleet.root / "fleet/app")
     fleet.commit()
-    assert "reference-broken" not in str(fleet.report())
-    assert fleet.grants() == before
+    report = fleet.report()
+    assert "reference-broken" not in str(report)
+    assert [USER in risk["consequence"] for risk in report["risks"] if "access-" in risk["rule"]] == [True]
+    assert has_only_disabled_role(fleet)
+    novacron_output(fleet, "synth", "--check")
 
     fleet.declare(REDIS, POSTGRESQL, API)
     fleet.commit()
     assert (fleet.root / RECORD).read_text() == record
+    assert fleet.grants() == before
+
+
+def test_removed_chart_keeps_its_access_while_a_region_runs_it(fleet):
+    with fleet.editing() as settings:
+        settings["regions"].append({"name": "two"})
+    good, before = fleet.commit(), fleet.grants()
+
+    app = fleet.root / "fleet/app/main.py"
+    only_in_two = "    if region.name == 'one':\n        return app\n    web ="
+    app.write_text(app.read_text().replace("    web =", only_in_two))
+    fleet.commit()
+    assert not list(fleet.root.glob("generated/lab/one/app/shop/*.yaml"))
+    assert fleet.grants("one") == before
+
+    shutil.rmtree(fleet.root / "fleet/app")
+    fleet.override("app/shop", good)
+    fleet.commit()
+    assert fleet.grants("one") == fleet.grants("two") == before
+
+    with fleet.editing() as settings:
+        del settings["argocd"]["layers"]
+    fleet.commit()
+    assert has_only_disabled_role(fleet, "one")
+    assert has_only_disabled_role(fleet, "two")
+    novacron_output(fleet, "synth", "--check")

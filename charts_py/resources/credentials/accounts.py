@@ -77,10 +77,8 @@ def credentials(
     generated = [{"sourceRef": {"generatorRef": generator}}]
     password = {"username": account.username, "password": "{{ .password }}"}
     ca_source = {"secret": {"name": ca_secret, "items": [{"key": _CA_KEY, "templateAs": "Values"}]}}
-    # Without symbols, the password needs no escaping in a URI.
-    spec = {"length": 40, "symbols": 0, "noUpper": False, "allowRepeat": True}
     return [
-        credential_object(_GENERATOR_API_VERSION, "Password", name, namespace=names.NAMESPACE, spec=spec),
+        password_generator(name),
         external_secret(
             name,
             names.NAMESPACE,
@@ -112,6 +110,12 @@ def credentials(
             {"data": {**password, **details, _CA_KEY: "{{ .ca }}"}},
         ),
     ]
+
+
+def password_generator(name: str) -> Manifest:
+    # Without symbols, the password needs no escaping in a URI.
+    spec = {"length": 40, "symbols": 0, "noUpper": False, "allowRepeat": True}
+    return credential_object(_GENERATOR_API_VERSION, "Password", name, namespace=names.NAMESPACE, spec=spec)
 
 
 def secret_reader(name: str, namespace: str, role_name: str, rule: rbac.Rule) -> list[Manifest]:

@@ -11,14 +11,24 @@ Adding or removing a user therefore restarts no server and changes no object tha
 
 from __future__ import annotations
 
+import copy
+import re
 import shlex
 from typing import Any, Final
 
-from charts_py.contract import names
+from charts_py.contract import labels, names
 from charts_py.contract.access import ports
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.accessors import mapping, text
+from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.resources import rbac
-from charts_py.resources.credentials.accounts import Account, credentials, external_secret, secret_reader
+from charts_py.resources.credentials.accounts import (
+    COMPONENT,
+    Account,
+    credentials,
+    external_secret,
+    password_generator,
+    secret_reader,
+)
 
 _USER_LIST: Final = f"{names.REDIS}-users"
 _USER_LABEL: Final = {"novacron.io/redis-user": "true"}
@@ -78,6 +88,30 @@ def manifests(account: Account) -> list[Manifest]:
     return credentials(
         account, ca_secret=names.tls_secret(names.REDIS), password_labels=_USER_LABEL, details=details
     )
+
+
+def is_user(external: Manifest) -> bool:
+    """Return whether an ExternalSecret generates the password of a user, which may be disabled."""
+    is_generated = text(external, "metadata", "labels", "app.kubernetes.io/component") == COMPONENT
+    return is_generated and re.fullmatch(r"redis\.[^.]+\.[^.]+", ObjectId.of(external).name) is not None
+
+
+def is_enabled(external: Manifest) -> bool:
+    return (
+        _USER_LABEL.items() <= mapping(external, "spec", "target", "template", "metadata", "labels").items()
+    )
+
+
+def disabled_user(external: Manifest) -> list[Manifest]:
+    """Return the objects that take a user off the list, even if its other objects are never deleted.
+
+    The operator does not update a Secret that is `CreatedOnce`. It does delete the Secret when the
+    ExternalSecret gets another target, and that target lacks the label.
+    """
+    name, spec = ObjectId.of(external).name, copy.deepcopy(external["spec"])
+    spec["target"]["name"] = f"{name}.disabled"
+    spec["target"]["template"] = {"metadata": {"labels": {labels.NO_BACKUP: "true"}}}
+    return [password_generator(name), {**external, "spec": spec}]
 
 
 def user_list_manifests() -> list[Manifest]:

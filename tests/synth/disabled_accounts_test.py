@@ -1,11 +1,11 @@
-"""The role of `add_database` loses its login when the access ends, and no other role does."""
+"""A team's account loses its login when the access ends, and no other account does."""
 
 import shutil
 
 import pytest
 import yaml
 
-from tests.fakes.granted_fleet import POSTGRESQL, GrantedFleet
+from tests.fakes.granted_fleet import POSTGRESQL, REDIS, GrantedFleet
 from tests.in_process_cli import novacron_output
 from tests.repository import git
 from tests.review.small_fleet import all_risks
@@ -176,3 +176,59 @@ def test_users_own_object_takes_over_the_role_and_is_never_disabled(fleet, name)
     shutil.rmtree(fleet.root / "fleet/manifests")
     fleet.commit()
     assert not roles(fleet)
+
+
+@pytest.fixture
+def applied(fleet):
+    """A fleet without Argo CD, whose last commit adds a Redis user to the team's database."""
+    with fleet.editing() as settings:
+        del settings["argocd"], settings["applications"]
+    fleet.commit()
+    fleet.declare(POSTGRESQL, REDIS)
+    fleet.commit()
+    return fleet
+
+
+def redis_targets(fleet):
+    """Return the Secret that each Redis account generates, and whether the list of users selects it."""
+    files = fleet.root.glob("generated/lab/one/app/shop/ExternalSecret*_novacron_redis.shop.app.yaml")
+    targets = [yaml.safe_load(file.read_text())["spec"]["target"] for file in files]
+    return [(each.get("name"), "novacron.io/redis-user" in str(each)) for each in targets]
+
+
+DISABLED_USER = [("redis.shop.app.disabled", False)]
+
+
+def test_removed_team_is_disabled_without_argocd_until_it_is_forgotten(applied):
+    assert redis_targets(applied) == [(None, True)]
+    shutil.rmtree(applied.root / "fleet/app")
+    applied.commit("--forget-removed")
+    assert "reference-broken" not in str(applied.report())
+    for _ in range(2):
+        assert (roles(applied), redis_targets(applied)) == ({"app/shop": DISABLED}, DISABLED_USER)
+        applied.commit()
+
+    novacron_output(applied, "synth", "--forget-removed")
+    assert not roles(applied)
+    applied.commit()
+    assert not roles(applied)
+    assert not list(applied.root.glob("generated/lab/one/app/*/*"))
+
+
+def test_removed_team_is_disabled_without_git_and_can_return(applied):
+    before = roles(applied), redis_targets(applied)
+    shutil.rmtree(applied.root / ".git")
+    applied.declare()
+    novacron_output(applied, "synth")
+    assert (roles(applied), redis_targets(applied)) == ({"app/shop": DISABLED}, DISABLED_USER)
+
+    applied.declare(POSTGRESQL, REDIS)
+    novacron_output(applied, "synth")
+    assert (roles(applied), redis_targets(applied)) == before
+
+
+def test_reverted_call_is_disabled_without_argocd(applied):
+    git(applied.root, "revert", "--no-edit", "HEAD")
+    applied.commit()
+    assert redis_targets(applied) == DISABLED_USER
+    assert roles(applied)["app/shop"]["login"]
