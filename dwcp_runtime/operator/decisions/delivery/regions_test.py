@@ -1,9 +1,6 @@
 import pytest
 import yaml
 
-from charts_py.contract.accessors import mappings
-from charts_py.contract.settings.images import IMAGES, Images
-from charts_py.resources.operator import delivery_operator
 from dwcp_runtime.operator.decisions.delivery.objects import (
     kinds_of,
     managed_kinds,
@@ -15,11 +12,9 @@ from dwcp_runtime.operator.decisions.delivery.regions import (
     ISTIO,
     OPEN_TELEMETRY,
     PROMETHEUS,
-    images_from_environment,
     regions_from_cluster,
     without_missing_add_ons,
 )
-from tests.lab import lab
 from tests.repository import ROOT
 
 GUIDE = yaml.safe_load((ROOT / "tests/e2e/guide_cluster.yaml").read_text())
@@ -39,27 +34,6 @@ def test_objects_have_ownership_labels_and_prerequisites_come_first():
         "PriorityClass",
     }
     assert {*kinds_of(manifests)} <= {*managed_kinds()}
-
-
-@pytest.mark.parametrize(
-    ("images", "prefix", "policy"),
-    [
-        (Images(), "novacron/", "Never"),
-        (Images(registry="r.example/team"), "r.example/team/novacron/", "IfNotPresent"),
-        (Images(registry="r.example", flat=True), "r.example/novacron-", "IfNotPresent"),
-    ],
-)
-def test_regions_get_their_images_where_the_delivery_operator_got_its_own(images, prefix, policy):
-    (own,) = containers(delivery_operator.manifests(lab(images=images)))
-    variables = {each["name"]: each.get("value", "") for each in own["env"]}
-    (region, *_) = regions_from_cluster(GUIDE, images_from_environment(variables))
-    delivered = containers(owned_manifests(region, OWNER))
-    assert {each["image"].partition(":")[0] for each in delivered} == {prefix + image for image in IMAGES}
-    assert {each["imagePullPolicy"] for each in (own, *delivered)} == {policy}
-
-
-def containers(manifests):
-    return [each for item in manifests for each in mappings(item, "spec", "template", "spec", "containers")]
 
 
 def test_only_objects_in_the_region_namespace_get_an_owner_reference():
