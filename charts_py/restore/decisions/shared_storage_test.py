@@ -42,9 +42,13 @@ def nfs(path, server="nas"):
     return {"nfs": {"server": server, "path": path}}
 
 
-def local(path, *nodes):
-    term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": list(nodes)}]}
-    return {"local": {"path": path}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}
+def on_nodes(*nodes):
+    return {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": list(nodes)}]}
+
+
+def local(path, *nodes, alternatives=()):
+    terms = [on_nodes(*nodes), *map(on_nodes, alternatives)]
+    return {"local": {"path": path}, "nodeAffinity": {"required": {"nodeSelectorTerms": terms}}}
 
 
 def disks(driver, **attributes):
@@ -57,6 +61,7 @@ SHARED = {
         {"gcePersistentDisk": {"pdName": "a"}},
         {"gcePersistentDisk": {"pdName": "a", "readOnly": True}},
     ),
+    "node in a second affinity term": (local("/data", "a", alternatives=["b"]), local("/data", "b")),
     "NFS subDir": (csi_nfs(OLD, "shop-data"), csi_nfs(NEW, "shop-data")),
     "NFS with and without CSI": (csi_nfs(OLD, OLD), nfs(f"/export/{OLD}/")),
     "NFS pathPattern": (nfs("/export/shop"), nfs("/export/shop")),
