@@ -148,8 +148,6 @@ regions:
       bucket: {name: novacron-backups-ap-southeast-1, region: ap-southeast-1}
       crossRegion: {name: novacron-backups-us-east-1, region: us-east-1}
     drill: {}
-    checks:
-      rules: {postgresql-standby-missing: ignore}   # No other region replicates this database.
     network:
       dwcpEndpoint: dwcp.ap-southeast-1.novacron.example:8888
     dns:

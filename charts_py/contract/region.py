@@ -96,8 +96,7 @@ class RegionSettings:
         ),
         CelRule(
             path=("postgresql", "rebuilds"),
-            message="postgresql.rebuilds restores the database from its archive in backup.bucket: set "
-            "backup.enabled to true",
+            message="postgresql.rebuilds restores the database from its archive: set backup.enabled to true",
             cel="!has(self.postgresql) || self.postgresql.rebuilds == 0 || self.backup.enabled",
         ),
         _endpoint_rule("bucket"),
@@ -375,14 +374,21 @@ class Region(FleetSettings):
         return self.images.reference(image, self.version)
 
 
+def archives_across_regions(region: Region) -> bool:
+    """Return whether the region's PostgreSQL archive is in `backup.crossRegion`."""
+    has_bucket = region.backup.enabled and region.backup.cross_region is not None
+    return has_bucket and region.postgresql is not None and not region.postgresql.archive_in_region
+
+
 def local_archive(region: Region) -> Archive | None:
-    """Return the region's PostgreSQL archive, which is in its backup bucket, or None if it has no backups."""
-    if region.postgresql is None or not region.backup.enabled or region.backup.bucket is None:
+    """Return the archive that the region's own PostgreSQL writes, or None if it has no backups."""
+    bucket = region.backup.cross_region if archives_across_regions(region) else region.backup.bucket
+    if region.postgresql is None or not region.backup.enabled or bucket is None:
         return None
     return Archive(
         region=region.name,
         provider=region.provider,
-        bucket=region.backup.bucket,
+        bucket=bucket,
         rebuilds=region.postgresql.rebuilds,
         upgraded_to=region.postgresql.upgraded_to,
     )

@@ -82,6 +82,11 @@ class RiskRule(Enum):
         DANGER,
         "A backup storage location moves, and existing backups stay at the old one.",
     )
+    BACKUPS_WIDENED = (
+        "backups-widened",
+        WARNING,
+        "Further volumes or Secrets reach a backup bucket, whose readers can read them.",
+    )
     BUDGET_REMOVED = (
         "budget-removed",
         WARNING,

@@ -18,6 +18,8 @@ from charts_py.doctor.scheduler import Schedule
 from charts_py.doctor.workloads import region_workloads
 from charts_py.generated_files.region_files import read_region_manifests
 from charts_py.resources import additions, redis, region_layers, volumes
+from charts_py.resources.backup import team_namespaces
+from charts_py.resources.backup.backup import schedules
 from charts_py.resources.consensus import consensus
 from charts_py.resources.dwcp import dwcp
 from charts_py.resources.postgresql import postgresql
@@ -89,14 +91,15 @@ def test_running_pod_counts_only_if_the_sync_does_not_replace_it(namespace, expe
 
 @pytest.mark.parametrize(
     ("namespace", "node_name", "warns"),
-    [("novacron", "b", True), ("novacron", "a", False), ("other", "b", False)],
+    [("novacron", "b", True), ("shop", "b", True), ("novacron", "a", False), ("other", "b", False)],
 )
 def test_backed_up_volume_on_a_node_without_veleros_agent_is_a_warning(namespace, node_name, warns):
     region = lab(backup=Backup(enabled=True, bucket=Bucket(name="backups", region="us-east-1")))
     agent = pod("0", "velero", nodeName="a")
     agent["metadata"]["ownerReferences"] = [{"name": "node-agent"}]
     user = pod("0", namespace, nodeName=node_name, volumes=[{"persistentVolumeClaim": {}}])
-    rows = placement.check_placement(region, [], [], cluster({placement.PODS_PATH: [agent, user]}))
+    manifests = [team_namespaces.including({"shop"}, each) for each in schedules(region)]
+    rows = placement.check_placement(region, manifests, [], cluster({placement.PODS_PATH: [agent, user]}))
     assert any(row.warning and "missing on b" in row.found for row in rows) == warns
 
 

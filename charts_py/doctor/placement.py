@@ -21,7 +21,7 @@ from charts_py.doctor.platforms import check_platforms
 from charts_py.doctor.results import fleet_line
 from charts_py.doctor.scheduler import Placement, Schedule
 from charts_py.doctor.workloads import Workload, of_kind
-from charts_py.resources.backup.backup import included_namespaces
+from charts_py.resources.backup import team_namespaces
 from charts_py.resources.prerequisites.cluster_traits import NODES_PATH
 from charts_py.resources.prerequisites.prerequisites import AccessDenied, Prerequisite
 
@@ -69,13 +69,13 @@ def check_placement(
     yield from problems or [results.passed(NAME, f"all pods fit on {pluralize(len(schedule.nodes), 'node')}")]
     yield from check_platforms(region, schedule, scalers)
     if region.backup.enabled:
-        yield from _check_velero_agents(region, mappings(responses[PODS_PATH], "items"))
+        yield from _check_velero_agents(manifests, mappings(responses[PODS_PATH], "items"))
 
 
-def _check_velero_agents(region: Region, pods: Sequence[Object]) -> Iterator[Prerequisite]:
+def _check_velero_agents(manifests: Sequence[Manifest], pods: Sequence[Object]) -> Iterator[Prerequisite]:
     """A snapshot can be uploaded from any node, so successful backups do not prove that a restore works."""
     with_agent, with_volume = set(), set()
-    backed_up = included_namespaces(region)
+    backed_up = team_namespaces.scheduled(manifests)
     for pod in pods:
         namespace, node = text(pod, "metadata", "namespace"), text(pod, "spec", "nodeName")
         owners = [each.get("name") for each in mappings(pod, "metadata", "ownerReferences")]

@@ -23,8 +23,11 @@ def require_own_directories(cluster: Cluster, downloads: Sequence[Volume]) -> No
             raise RestoreError(problem)
 
 
-def require_reserved(cluster: Cluster, downloads: Sequence[Volume]) -> None:
-    """Raise RestoreError with the commands that reserve these volumes."""
+def require_reserved(cluster: Cluster, downloads: Sequence[Volume], survivors: Sequence[str] = ()) -> None:
+    """Raise RestoreError with the commands that reserve these volumes.
+
+    The description of each of the `survivors` already has a command that reserves it for its own PVC.
+    """
     unclaimed = [each for each in cluster.items("persistentvolumes") if "claimRef" not in each["spec"]]
     if not downloads or not unclaimed:
         return
@@ -40,8 +43,12 @@ def require_reserved(cluster: Cluster, downloads: Sequence[Volume]) -> None:
     lines = [
         f"a download could bind and overwrite the Available PersistentVolume {', '.join(volume_names)}, "
         "which may have data. Reserve each volume, and run the command again:",
-        *(f"  `{binding.reserve_command(name)}`" for name in volume_names),
     ]
+    for name in volume_names:
+        is_described = name in survivors
+        lines.append(
+            f"  for {name}, use the patch above" if is_described else f"  `{binding.reserve_command(name)}`"
+        )
     raise RestoreError(contexts.in_advice("\n".join(lines), cluster.context))
 
 

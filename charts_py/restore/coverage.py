@@ -2,20 +2,29 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
+from typing import Final
 
 from charts_py.contract import names
+from charts_py.contract.accessors import text
 from charts_py.contract.backup_coverage.causes import NOT_YET
 from charts_py.contract.backup_coverage.decision import Coverage, State, classify
 from charts_py.contract.backup_coverage.inventory import Inventory, Listing
 from charts_py.contract.backup_coverage.records import Backup, Claim, Upload
 from charts_py.contract.backup_coverage.scope import parse_scope
+from charts_py.contract.region import Region
+from charts_py.contract.schema.patterns import DNS_LABEL
+from charts_py.resources.backup import team_namespaces
+from charts_py.resources.backup.backup import included_namespaces
 from charts_py.resources.backup.coverage import region_namespaces
 from charts_py.restore.cluster import Cluster
 from charts_py.restore.decisions.errors import KubectlError, MissingApiError
-from charts_py.restore.decisions.inventory import namespaces_of
+from charts_py.restore.decisions.inventory import BackupContents, namespaces_of
 from charts_py.restore.decisions.progress import Progress
 from charts_py.restore.decisions.scope import Situation
+
+_FILTERED: Final = "the backup's filters exclude it"
 
 
 def read_listings(cluster: Cluster, listings: Iterable[Listing]) -> None:
@@ -27,6 +36,16 @@ def read_listings(cluster: Cluster, listings: Iterable[Listing]) -> None:
         except MissingApiError:
             if not each.is_optional:
                 raise
+
+
+def scheduled_namespaces(cluster: Cluster, target: Region) -> list[str]:
+    """Return the namespaces that the region backs up. Only its Schedules have those of the user's app."""
+    try:
+        schedules = cluster.items("schedules.velero.io", names.VELERO_NAMESPACE)
+    except MissingApiError:
+        schedules = []
+    listed = {name for name in team_namespaces.scheduled(schedules) if re.fullmatch(DNS_LABEL, name)}
+    return sorted({*included_namespaces(target), *listed})
 
 
 def missing_volume_lines(cluster: Cluster, situation: Situation, progress: Progress) -> list[str]:
@@ -41,7 +60,8 @@ def missing_volume_lines(cluster: Cluster, situation: Situation, progress: Progr
     lines = []
     for volume in classify(inventory):
         if volume.state is not State.BACKED_UP and _is_in_scope(volume.claim, progress):
-            lines.append(f"No data in this backup: PVC {volume.claim}: {_reason(volume)}")
+            reason = missing_data_reason(volume, inventory.backups[0], situation.backup)
+            lines.append(f"No data in this backup: PVC {volume.claim}: {reason}")
     return lines
 
 
@@ -79,11 +99,17 @@ def _is_in_scope(claim: Claim, progress: Progress) -> bool:
     return not progress.parts or claim.namespace in progress.parts or str(claim) in progress.parts
 
 
-def _reason(volume: Coverage) -> str:
+def missing_data_reason(volume: Coverage, backup: Backup, contents: BackupContents) -> str:
     if volume.state is State.NEW:
+        # The live PVC can be the empty replacement of a lost one, so its age explains the least.
+        if not backup.selection.includes(volume.claim):
+            return _FILTERED
+        stored = contents.of("persistentvolumeclaims").get(str(volume.claim))
+        if text(stored, "status", "phase") == "Bound":
+            return "Velero skipped its volume, or failed to upload it"
         return "it was bound to its volume after the backup started"
     if volume.state is State.UNVERIFIED:
         return "the backup has no snapshot of it"
     if volume.cause == NOT_YET:
-        return "the backup's filters exclude it"
+        return _FILTERED
     return volume.cause.problem if volume.cause else "it is excluded from backups"

@@ -13,13 +13,14 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.accessors import integer, mappings, text, value_at
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.region import Region
+from charts_py.contract.region import Region, archives_across_regions
 from charts_py.resources.postgresql import archive
 from charts_py.restore import retention
 from charts_py.restore.cluster import Cluster, Container
 from charts_py.restore.decisions.database_plan import (
     GUIDE,
     Situation,
+    bucket_key,
     decide,
     desired_directory,
     directory,
@@ -53,12 +54,13 @@ def select(cluster: Cluster, region: Region, progress: Progress, backups: Sequen
         return
     poll(cluster, lambda: _sync_obstacle(cluster, region))
     live = _find(cluster)
+    location = names.CROSS_REGION_LOCATION if archives_across_regions(region) else names.BACKUP_LOCATION
     situation = Situation(
         region=region,
         live=live,
-        object_store=cluster.find(_OBJECT_STORES, names.POSTGRESQL_ARCHIVE, names.NAMESPACE),
+        object_store=cluster.find(_OBJECT_STORES, archive.store_name(region), names.NAMESPACE),
         # Barman recreates a deleted bucket, so only its content shows that it has survived.
-        is_bucket_available=any(backup.location == names.BACKUP_LOCATION for backup in backups),
+        is_bucket_available=any(backup.location == location for backup in backups),
         recovery_point=progress.recovery_point,
     )
     plan = decide(situation)
@@ -82,7 +84,7 @@ def _sync_obstacle(cluster: Cluster, region: Region) -> str | None:
     restore_to = text(synced, "spec", "postgresql", "restoreTo") or None
     if (rebuilds, restore_to) != (region.postgresql.rebuilds, region.postgresql.restore_to):
         return "postgresql.rebuilds and restoreTo of the local fleet file are not synced"
-    if cluster.find(_OBJECT_STORES, names.POSTGRESQL_ARCHIVE, names.NAMESPACE) is None:
+    if cluster.find(_OBJECT_STORES, archive.store_name(region), names.NAMESPACE) is None:
         return "PostgreSQL's ObjectStore is not synced"
     _find(cluster)  # This fails until CloudNativePG's CRDs are installed.
     return None
@@ -154,8 +156,9 @@ def verify(recovery: Recovery) -> None:
     live = _find(cluster)
     if live is None or not has_started(live):
         progress.failures.append(
-            "PostgreSQL: it was not restored. Check postgresql.rebuilds, and that backup.bucket still has "
-            f"the archive. Read `kubectl --context {shlex.quote(cluster.context)} logs -n "
+            "PostgreSQL: it was not restored. Check postgresql.rebuilds, and that "
+            f"{bucket_key(recovery.request.target)} has the archive. Read "
+            f"`kubectl --context {shlex.quote(cluster.context)} logs -n "
             f"{names.NAMESPACE} -l cnpg.io/jobRole=full-recovery --all-containers`, and see {GUIDE}"
         )
         return

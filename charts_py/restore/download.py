@@ -50,11 +50,14 @@ class _Helper:
     pull_secrets: Sequence[str] = ()
 
 
-def check(cluster: Cluster, progress: Progress, backup: BackupContents) -> None:
-    """Raise RestoreError if a download has no node with Velero's agent, or could overwrite a volume."""
+def check(cluster: Cluster, progress: Progress, backup: BackupContents, survivors: Sequence[str]) -> None:
+    """Raise RestoreError if a download has no node with Velero's agent, or could overwrite a volume.
+
+    `survivors` names the PersistentVolumes that the command has already described.
+    """
     _plan_helpers(cluster, progress, backup)
     available.require_own_directories(cluster, progress.downloads)
-    available.require_reserved(cluster, progress.downloads)
+    available.require_reserved(cluster, progress.downloads, survivors)
 
 
 def download(recovery: Recovery) -> None:

@@ -75,7 +75,7 @@ def plan_and_confirm(
 
     lifecycle.check_capacity(progress, operations)
     admission.require(cluster, progress.all_targets, progress.claims)
-    download.check(cluster, progress, situation.backup)
+    download.check(cluster, progress, situation.backup, [each.name for each in found])
     if not request.parts:
         _check_dependencies(cluster, request, progress)
     if request.loss is not None:
@@ -92,10 +92,12 @@ def plan_and_confirm(
 
 def _observe(cluster: Cluster, request: Request, backup: Backup) -> scope.Situation:
     contents = backup_files.read_contents(cluster, backup.name)
-    namespaces = scope.candidate_namespaces(request, contents)
+    scheduled = coverage.scheduled_namespaces(cluster, request.target)
+    namespaces = scope.candidate_namespaces(request, contents, scheduled)
     return scope.Situation(
         request=request,
         backup=contents,
+        scheduled=scheduled,
         namespaces=by_name(cluster.items("namespaces")),
         storage=cluster.storage(namespaces),
         storage_classes=cluster.storage_classes(),

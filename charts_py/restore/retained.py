@@ -20,10 +20,10 @@ from charts_py.contract.accessors import mapping, text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
-from charts_py.resources.backup.backup import included_namespaces
 from charts_py.restore import region
 from charts_py.restore.cluster import Cluster
 from charts_py.restore.confirmation import confirm
+from charts_py.restore.coverage import scheduled_namespaces
 from charts_py.restore.decisions import history, unused_volumes
 from charts_py.restore.decisions.errors import RestoreError
 from charts_py.restore.decisions.inventory import (
@@ -56,7 +56,7 @@ def list_volumes(cluster: Cluster, target: Region) -> list[UnusedVolume]:
     _check_context(cluster, target)
     volumes = by_name(cluster.items("persistentvolumes"))
     situation = _read_records(cluster, Storage(claims=_bound_claims(volumes), volumes=volumes))
-    return unused_volumes.describe_all(situation, included_namespaces(target))
+    return unused_volumes.describe_all(situation, scheduled_namespaces(cluster, target))
 
 
 def _bound_claims(volumes: Mapping[str, Manifest]) -> dict[str, Manifest]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import NamedTuple
 
 from charts_py.contract import names
@@ -57,6 +58,15 @@ def is_rebuilt(review: ObjectReview) -> bool:
         return False
     marker = names.POSTGRESQL_VERSION_MARKER
     return old.directory.partition(marker)[0] != new.directory.partition(marker)[0]
+
+
+def is_moved_archive(review: ObjectReview) -> bool:
+    """Return whether a removed ObjectStore is NovaCron's archive, which now has its other name."""
+    own = {names.POSTGRESQL_ARCHIVE, names.POSTGRESQL_CROSS_REGION}
+    if not (review.built_in and review.is_a("ObjectStore.barmancloud.cnpg.io") and review.object.name in own):
+        return False
+    others = {replace(review.object, name=name) for name in own - {review.object.name}}
+    return not others.isdisjoint(map(ObjectId.of, review.region_objects.of_kind(review.object.kind)))
 
 
 def is_renamed_schedule(review: ObjectReview) -> bool:

@@ -35,6 +35,7 @@ from charts_py.synth.placement import (
     without_repeated_crds,
 )
 from charts_py.synth.sync_waves import with_sync_waves
+from charts_py.synth.team_backups import with_team_backups
 from charts_py.synth.user_app import AppOutput, UserApp
 from charts_py.synth.volume_policy import with_final_volume_policy
 from charts_py.validation.checks.custom_rules import custom_findings
@@ -133,6 +134,7 @@ class Builder:
         objects = without_repeated_crds(placement.objects, output.structure.releases)
         dependencies = output.structure.dependencies
         objects = with_final_coverage_scope(output.app.region, objects)
+        objects = with_team_backups(output.app.region, objects)
         objects = with_customized_rolling_update(objects)
         objects = with_consensus_checksum(with_config_checksums(objects))
         objects = with_final_volume_policy(output.app.region, objects)

@@ -35,6 +35,7 @@ from charts_py.synth.grant_history import missing_access_warnings
 from charts_py.synth.kept_grants import with_kept_grants, without_revoking_patches
 from charts_py.synth.overrides import Overrides
 from charts_py.synth.parallelism import region_processes
+from charts_py.synth.pinned_backups import with_pinned_namespaces
 from charts_py.synth.progress import Progress
 from charts_py.synth.region_build import RegionResult
 from charts_py.synth.removals import Removals, find_removals, refuse_stranded_objects
@@ -146,6 +147,10 @@ def build_tree(
     removals = find_removals(layers, fleet.objects_by_file, committed)
     layers = _with_hooks_and_handovers(fleet, layers, committed, removals)
     layers = overrides.with_pinned_content(layers)
+    for region in regions:
+        built = written[region.path]
+        written[region.path] = with_pinned_namespaces(session.root, region, built, layers, committed.replaced)
+    fleet = replace(fleet, builds=written)
     objects = {path: build.manifests for path, build in written.items()}
     overrides.warnings.update(missing_access_warnings(session.root, layers, objects))
 

@@ -14,7 +14,7 @@ from charts_py.validation.warning_summary import count_distinct, summary_lines, 
 
 MAX_LINES: Final = 3
 
-_BACKUP_RULES: Final = ("volume-not-backed-up", "backup-skips-volume", "postgresql-standby-missing")
+_BACKUP_RULES: Final = ("backup-skips-volume", "postgresql-standby-missing")
 """These findings can cost data, so they must not vanish among those about style."""
 
 History = Mapping[str, int]

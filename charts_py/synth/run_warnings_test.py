@@ -45,7 +45,7 @@ def test_new_finding_is_named_and_omitted_findings_are_counted():
     assert count.startswith("there are 4 more warnings. ")
 
 
-@pytest.mark.parametrize("rule", ["volume-not-backed-up", "postgresql-standby-missing"])
+@pytest.mark.parametrize("rule", ["backup-skips-volume", "postgresql-standby-missing"])
 def test_data_without_a_copy_is_named_before_the_other_findings(rule):
     claim = ObjectId(group="", kind="PersistentVolumeClaim", namespace="shop", name="data")
     missing = Finding(rule, "lab/east", claim, "", "add its namespace")

@@ -122,7 +122,8 @@ def test_directory_changes_only_with_the_major_version(kubectl, old, new, state,
 
 def test_first_backup_of_a_new_version_waits_for_the_upgrade(kubectl):
     backup = base_backup("probe")
-    backup["metadata"]["labels"] = {"cnpg.io/scheduled-backup": "novacron-postgresql-pg18"}
+    (schedule,) = (yaml.safe_load(each.read_text()) for each in GENERATED.glob("ScheduledBackup.*"))
+    backup["metadata"]["labels"] = {"cnpg.io/scheduled-backup": f"{schedule['metadata']['name']}-pg18"}
 
     def error():
         return kubectl.error_output("create", "--dry-run=server", "-f", "-", stdin=as_list([backup]))

@@ -107,6 +107,15 @@ def _secret(namespace: str, name: str, values: dict[str, str]) -> Object:
     return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": values}
 
 
+def _schedule_only_shop(region: Object) -> None:
+    """Let synth find `shop` by its PVCs, and keep `blog` out as the team that no restore may touch."""
+    listed = region["backup"].get("namespaces", [])
+    region["backup"]["namespaces"] = [each for each in listed if each != "shop"]
+    patch = {"spec": {"template": {"excludedNamespaces": ["blog"]}}}
+    for name in names.BACKUP_SCHEDULES:
+        region.setdefault("patches", {})[f"Schedule/{name}"] = copy.deepcopy(patch)
+
+
 class Lab:
     site: Site
     kopia_password: str | None = "our own"
@@ -201,6 +210,9 @@ class Lab:
             lost_regions.append(OTHER_REGION)
         if self._generator != self._releases.get("3.3.0"):
             fleet["argocd"]["lostRegions"] = lost_regions
+        if self._generator == CHECKOUT:
+            for region in fleet["regions"]:
+                _schedule_only_shop(region)
         (self.git.work / "fleet/production.yaml").write_text(yaml.safe_dump(fleet))
         run([*NOVACRON, "synth"], cwd=self.git.work, environment={"PYTHONPATH": str(self._generator)})
         self.git.push("Change the fleet")

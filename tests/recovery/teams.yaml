@@ -1,4 +1,4 @@
-# Two teams with the same object names. The schedules back up only `shop`, so its restores must not touch `blog`.
+# Two teams with the same object names. A patch keeps `blog` out of the schedules, so the shop's restores must not touch `blog`.
 apiVersion: v1
 kind: Namespace
 metadata: {name: shop}

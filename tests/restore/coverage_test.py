@@ -8,12 +8,14 @@ import pytest
 from charts_py.contract import labels, names
 from charts_py.contract.backup_coverage.decision import State, classify
 from charts_py.contract.backup_coverage.inventory import Inventory
+from charts_py.contract.backup_coverage.records import Backup
 from charts_py.contract.backup_coverage.scope import scope_data
 from charts_py.contract.region import Region
 from charts_py.contract.settings.add_ons import AddOns
 from charts_py.doctor.backup_coverage import check_alerts, check_volumes
 from charts_py.resources.monitoring import monitoring
-from charts_py.restore.coverage import read_listings
+from charts_py.restore.coverage import missing_data_reason, read_listings
+from charts_py.restore.decisions.inventory import BackupContents
 from tests.fakes.backed_up_cluster import CSI, HOST_PATH, LOCAL, SCOPE, BackedUpCluster
 from tests.restore.model.objects import make
 from tests.restore.terminal import Terminal
@@ -260,3 +262,19 @@ def test_confirmation_names_only_the_live_volumes_that_the_backup_lacks(world, c
     Terminal(world).restore()
     lines = [each for each in capsys.readouterr().err.splitlines() if each.startswith("No data in")]
     assert [line.split(": ")[1] for line in lines] == ["PVC blog/uploads"]
+
+
+@pytest.mark.parametrize(
+    ("stored", "included", "reason"),
+    [
+        ({"shop/data": {"status": {"phase": "Bound"}}}, "shop", "Velero skipped its volume"),
+        ({}, "novacron", "the backup's filters exclude it"),
+        ({}, "shop", "bound to its volume after the backup started"),
+    ],
+)
+def test_replacement_of_a_lost_claim_is_explained_by_what_the_backup_saw(cluster, stored, included, reason):
+    cluster.claim(age=1)
+    cluster.backup(spec={"includedNamespaces": ["novacron", included]})
+    (backup,) = map(Backup.of, cluster.objects["backups"])
+    contents = BackupContents(objects={"persistentvolumeclaims": stored}, volumes=[])
+    assert reason in missing_data_reason(only(cluster), backup, contents)

@@ -11,6 +11,7 @@ from charts_py.commands.restore_output import restore_lines
 from charts_py.contract.program.user_error import UserError
 from charts_py.restore import backup_files, retained
 from charts_py.restore.decisions import history, survivors
+from charts_py.restore.decisions.errors import RestoreError
 from charts_py.restore.ownership import read_operations
 from tests.restore.model.objects import CLAIM_SPEC, PV, clone, make
 from tests.restore.terminal import Terminal
@@ -186,3 +187,16 @@ def test_etcd_volume_of_an_unknown_cluster_is_not_attached(world):
     world.lose_namespace("novacron")
     with pytest.raises(UserError, match="its etcd cluster is unknown"):
         Terminal(world).restore(loss="namespace", use_volumes=(disk,))
+
+
+def test_disk_without_a_claim_reference_gets_only_the_patch_for_its_own_claim(world, capsys):
+    disk = world.disk_of(UPLOADS)
+    world.lose_namespace("shop")
+    world.patch(world.objects[PV][disk], spec={"claimRef": None}, status={"phase": "Available"})
+    with pytest.raises(RestoreError, match=f"could bind and overwrite .* {disk}") as refusal:
+        Terminal(world).restore(parts=(UPLOADS,))
+
+    (line,) = (
+        each for each in f"{capsys.readouterr().err}{refusal.value}".splitlines() if "patch pv" in each
+    )
+    assert '{"namespace":"shop","name":"uploads"}' in line

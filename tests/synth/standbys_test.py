@@ -45,3 +45,10 @@ def test_advice_starts_with_backups_if_a_standby_would_have_no_archive_to_read()
 def test_one_region_can_accept_the_risk():
     accepted = findings("postgresql: {}, checks: {rules: {postgresql-standby-missing: ignore}}")
     assert [finding.severity for finding in accepted] == ["warning", "ignore"]
+
+
+@pytest.mark.parametrize(("in_region", "reported"), [("false", ["lab/a"]), ("true", ["lab/a", "lab/b"])])
+def test_archive_in_another_region_replaces_a_standby(in_region, reported):
+    backup = "backup: {crossRegion: {name: far, region: west}}"
+    found = findings(f"postgresql: {{archiveInRegion: {in_region}}}, {backup}")
+    assert [finding.cluster for finding in found] == reported

@@ -108,6 +108,7 @@ DESCRIBED_DEFAULTS = {
     "Backup.namespaces": [],
     "Backup.recovering": False,
     "Backup.schedules": {},
+    "Postgresql.archiveInRegion": False,
     "ChartChecks.style": "warning",
     "Consensus.rights": [],
     "Disks.driver": "ebs.csi.aws.com",

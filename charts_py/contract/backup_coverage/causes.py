@@ -23,7 +23,7 @@ _ANNOTATE: Final = "list the volume in its pod's annotation backup.velero.io/bac
 NOT_YET: Final = Cause("no backup has included it yet", f"wait for the next backup, or {_BACK_UP}")
 NOT_ARCHIVED: Final = Cause(
     "PostgreSQL is not archiving its WAL",
-    "set backup.bucket, which holds the archive. If it is set, "
+    "set backup.bucket, without which it has no archive. If it is set, "
     f"read `kubectl describe clusters.postgresql.cnpg.io {names.POSTGRESQL} -n {names.NAMESPACE}`",
 )
 

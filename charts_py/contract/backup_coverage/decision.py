@@ -86,7 +86,7 @@ def _region_backups(inventory: Inventory) -> list[Backup]:
 
 
 def _is_excluded(inventory: Inventory, claim: Claim) -> bool:
-    """A pod's annotation `backup-volumes-excludes` does not count: it only asks for a snapshot instead."""
+    """A pod's annotation `backup-volumes-excludes` counts only through the label that synth adds."""
     is_labeled = claim.is_excluded or inventory.volume_of(claim).is_excluded
     return is_labeled or claim.is_ephemeral or claim.namespace in inventory.excluded_namespaces
 

@@ -121,6 +121,9 @@ class Selection:
         is_included = any(fnmatchcase(namespace, each) for each in self.included)
         return is_included and not any(fnmatchcase(namespace, each) for each in self.excluded)
 
+    def mentions(self, namespace: str) -> bool:
+        return any(fnmatchcase(namespace, each) for each in (*self.included, *self.excluded))
+
     def includes(self, claim: Claim) -> bool:
         # The pod that takes the etcd snapshot stands in for the members.
         wanted = labels.selector(names.CONSENSUS_BACKUP) if claim.is_etcd_member else claim.labels
@@ -143,9 +146,8 @@ class Schedule:
         except ValueError:
             # One invalid Schedule must not stop the check of all volumes.
             max_age = overdue_after("@daily")
-        generated = (names.HOURLY_BACKUP, names.DAILY_BACKUP, names.CROSS_REGION_BACKUP)
         return cls(
-            is_generated=text(manifest, "metadata", "name") in generated,
+            is_generated=text(manifest, "metadata", "name") in names.BACKUP_SCHEDULES,
             selection=Selection.of(mapping(manifest, "spec", "template")),
             max_age=max_age.total_seconds(),
         )

@@ -113,6 +113,14 @@ class Postgresql:
         only_if=(conditions.POSTGRESQL_ARCHIVE,),
     )
 
+    archive_in_region: bool | None = optional(
+        "Keeps the archive in `backup.bucket` instead of `backup.crossRegion`. The database then survives "
+        "the loss of its region only through a standby.",
+        "false",
+        implied=False,
+        only_if=(conditions.CROSS_REGION_BUCKET,),
+    )
+
     @property
     def origin(self) -> str | None:
         """The region whose archive this database reads, if any."""
@@ -125,7 +133,7 @@ class Archive:
 
     region: str = setting("Name of the region.", pattern=REGION_NAME)
     provider: str = setting("Cloud provider of the region.")
-    bucket: Bucket = setting("The region's bucket.")
+    bucket: Bucket = setting("The bucket that holds the archive.")
     rebuilds: int = setting(
         "The region's `postgresql.rebuilds`. Each rebuild archives to its own directory.", minimum=0
     )

@@ -194,14 +194,14 @@ class Backup:
 
     enabled: bool = setting("Whether Velero backs up the region on a schedule.", default=False)
     bucket: Bucket | None = optional(
-        "Bucket for the hourly and daily backups and the PostgreSQL archive. Required if backups are "
-        "enabled.",
+        "Bucket for the hourly and daily backups, and for the PostgreSQL archive unless `crossRegion` is "
+        "set. Required if backups are enabled.",
         "none",
         only_if=(conditions.BACKUPS,),
     )
     cross_region: Bucket | None = optional(
-        "Bucket for the cross-region backup. Choose a distant cloud region, so that the backup survives the "
-        "loss of this one.",
+        "Bucket for the cross-region backup and the PostgreSQL archive. Choose a distant cloud region, so "
+        "that they survive the loss of this one.",
         "none",
         only_if=(conditions.BACKUPS,),
     )
@@ -218,7 +218,8 @@ class Backup:
         implied=BackupIdentity(),
     )
     namespaces: tuple[str, ...] | None = optional(
-        "Your teams' namespaces to back up with their volumes, in addition to NovaCron's namespaces.",
+        "Further namespaces to back up: those that the fleet does not deploy, or that have only Secrets to "
+        "keep. NovaCron's namespaces and those in which the fleet has volumes are always included.",
         "none",
         pattern=DNS_LABEL,
         only_if=(conditions.BACKUPS,),

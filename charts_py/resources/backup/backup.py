@@ -51,6 +51,7 @@ def schedules(region: Region) -> list[Manifest]:
 
 
 def included_namespaces(region: Region) -> list[str]:
+    """Return the configured namespaces. Synth adds those of `team_namespaces.py` to the final Schedules."""
     team_namespaces = region.backup.namespaces or ()
     return list(dict.fromkeys([names.NAMESPACE, names.SYSTEM_NAMESPACE, *team_namespaces]))
 

@@ -8,6 +8,7 @@ from typing import Any, Final
 from charts_py.contract import labels, names
 from charts_py.contract.access.flows import FLOWS, WORKLOADS, Flow, Workload
 from charts_py.contract.access.ports import SIDECAR_METRICS
+from charts_py.contract.accessors import mappings, texts
 from charts_py.contract.labels import INJECT
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
@@ -17,6 +18,7 @@ from charts_py.resources.mesh import client_identity, proxy_timeouts
 from charts_py.resources.mesh import traffic as mesh_traffic
 from charts_py.resources.mesh.sidecar import bypass_ports, in_mesh
 from charts_py.resources.objects import add_on
+from charts_py.resources.patch import patched
 
 TRUST_DOMAIN: Final = "cluster.local"
 
@@ -44,7 +46,7 @@ def _injection_policy(region: Region) -> list[Manifest]:
     """
     is_injected = "'sidecar.istio.io/status' in object.metadata.?annotations.orValue({})"
     return validating_policy(
-        f"{names.PRODUCT}-sidecars",
+        names.SIDECAR_POLICY,
         component="mesh",
         annotations={labels.RECOVERING: "true"},
         namespaces=[*included_namespaces(region), names.ISTIO_NAMESPACE],
@@ -52,6 +54,18 @@ def _injection_policy(region: Region) -> list[Manifest]:
         conditions={"requests-a-sidecar": f"object.metadata.?labels[?'{INJECT}'].orValue('') == 'true'"},
         validations=[forbid_unless(is_injected, "Istio did not inject this pod's sidecar; wait for istiod")],
     )
+
+
+def extend_injection_policy(namespaces: set[str], manifest: Manifest) -> Manifest:
+    """Add namespaces to the binding of that policy. Any other object is returned unchanged."""
+    expressions = mappings(manifest, "spec", "matchResources", "namespaceSelector", "matchExpressions")
+    if manifest["kind"] != "ValidatingAdmissionPolicyBinding" or not expressions:
+        return manifest
+    first, *others = expressions
+    values = list(dict.fromkeys([*texts(first, "values"), *sorted(namespaces)]))
+    selector = {"matchExpressions": [{**first, "values": values}, *others]}
+    extended: Manifest = patched(manifest, {"spec": {"matchResources": {"namespaceSelector": selector}}})
+    return extended
 
 
 def _telemetry() -> Manifest:

@@ -204,6 +204,8 @@ def novacron_region(region: Region) -> Manifest:
     for key in ("postgresql", "redis"):
         if database := settings[key]:  # `release --pin` also writes the mirror's reference.
             settings[key] = dataclasses.replace(database, image=region.images.of_others(database.image))
+    if postgresql := settings["postgresql"]:  # Neither the CRD nor the images of 3.7.0 know this key.
+        settings["postgresql"] = dataclasses.replace(postgresql, archive_in_region=None)
     spec = RegionSpec(
         **settings,
         region=region.name,

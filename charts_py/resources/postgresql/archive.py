@@ -16,7 +16,7 @@ from charts_py.contract.access import ports
 from charts_py.contract.clouds import CLOUDS, S3
 from charts_py.contract.labels import NO_BACKUP, RECOVERING
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.region import Region, local_archive
+from charts_py.contract.region import Region, archives_across_regions, local_archive
 from charts_py.contract.settings.compute import Resources, compute
 from charts_py.contract.settings.databases import Archive
 from charts_py.resources import pods, workload_identity
@@ -43,10 +43,23 @@ _MINUTES_BETWEEN_REGIONS: Final = 7
 
 
 def _archives(region: Region) -> dict[str, Archive]:
-    """Return the archives that the database writes or reads, by the name of their ObjectStore and Secret."""
+    """Return the archives that the database writes or reads, by the name of their Secret."""
     local, origin = local_archive(region), region.postgresql_origin
     used = {names.POSTGRESQL_ARCHIVE: local, names.POSTGRESQL_ORIGIN: origin}
     return {name: archive for name, archive in used.items() if archive is not None}
+
+
+def store_name(region: Region) -> str:
+    """Return the name of the ObjectStore that the database writes.
+
+    Each bucket has its own name. The plugin caches an ObjectStore, so after an update in place, the first
+    base backup could still reach the old bucket, and the status would list that bucket's backups.
+    """
+    return names.POSTGRESQL_CROSS_REGION if archives_across_regions(region) else names.POSTGRESQL_ARCHIVE
+
+
+def schedule_prefix(region: Region) -> str:
+    return names.POSTGRESQL_CROSS_REGION if archives_across_regions(region) else names.POSTGRESQL
 
 
 def is_used(region: Region) -> bool:
@@ -57,9 +70,10 @@ def manifests(region: Region) -> list[Manifest]:
     local, origin = local_archive(region), region.postgresql_origin
     objects = []
     if local is not None:
-        objects += [_object_store(region, names.POSTGRESQL_ARCHIVE, local), _scheduled_backup(region, local)]
+        objects.append(_object_store(region, store_name(region), names.POSTGRESQL_ARCHIVE, local))
+        objects.append(_scheduled_backup(region, local))
     if origin is not None:
-        objects.append(_object_store(region, names.POSTGRESQL_ORIGIN, origin))
+        objects.append(_object_store(region, names.POSTGRESQL_ORIGIN, names.POSTGRESQL_ORIGIN, origin))
     return objects
 
 
@@ -98,8 +112,8 @@ def store_ports(region: Region) -> list[int]:
     return sorted({ports.url_port(urlsplit(endpoint or "https:")) for endpoint in endpoints})
 
 
-def archiver_plugin(local: Archive) -> dict[str, Any]:
-    return {**_plugin(names.POSTGRESQL_ARCHIVE, local), "isWALArchiver": True}
+def archiver_plugin(region: Region, local: Archive) -> dict[str, Any]:
+    return {**_plugin(store_name(region), local), "isWALArchiver": True}
 
 
 def bootstrap_source(region: Region) -> dict[str, Any] | None:
@@ -113,7 +127,7 @@ def bootstrap_source(region: Region) -> dict[str, Any] | None:
         # Only the region's own archive contains the data that was written after a promotion.
         previous = replace(local, rebuilds=local.rebuilds - 1)
         name = server_name(previous.rebuilds, previous.upgraded_to)
-        return {"name": name, "plugin": _plugin(names.POSTGRESQL_ARCHIVE, previous)}
+        return {"name": name, "plugin": _plugin(store_name(region), previous)}
     return followed
 
 
@@ -143,13 +157,13 @@ def _version_suffix(upgraded_to: int | None) -> str:
     return "" if upgraded_to is None else f"{names.POSTGRESQL_VERSION_MARKER}{upgraded_to}"
 
 
-def _object_store(region: Region, name: str, archive: Archive) -> Manifest:
-    """Return an ObjectStore that uses the workload identity, or otherwise the Secret of the same name."""
+def _object_store(region: Region, name: str, secret: str, archive: Archive) -> Manifest:
+    """Return an ObjectStore that uses the workload identity, or otherwise the Secret `secret`."""
     store = CLOUDS[archive.provider].object_store
     address = store.url_template.format(name=archive.bucket.name, account=archive.bucket.account)
     configuration: dict[str, Any] = {
         "destinationPath": f"{address}/postgresql/{region.environment}/{archive.region}",
-        store.credentials_field: _credentials(region, name, archive),
+        store.credentials_field: _credentials(region, secret, archive),
     }
     if archive.bucket.endpoint is not None:
         configuration["endpointURL"] = archive.bucket.endpoint
@@ -178,9 +192,10 @@ def _object_store(region: Region, name: str, archive: Archive) -> Manifest:
 def _scheduled_backup(region: Region, local: Archive) -> Manifest:
     """Return the daily backup. The first one runs immediately, because WAL files are useless without it.
 
-    A major upgrade renames the schedule, so that the new directory also gets an immediate backup.
+    A major upgrade or a move to the other bucket renames the schedule, so that the new directory also gets an
+    immediate backup.
     """
-    name = names.POSTGRESQL + _version_suffix(local.upgraded_to)
+    name = schedule_prefix(region) + _version_suffix(local.upgraded_to)
     minute = _MINUTES_BETWEEN_REGIONS * region.position % 60
     spec = {
         # CloudNativePG's cron format begins with a seconds field.

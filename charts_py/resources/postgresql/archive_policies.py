@@ -14,7 +14,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region, local_archive
 from charts_py.contract.third_party import POSTGRESQL_TAG
 from charts_py.resources.admission import forbid_unless, match_writes, validating_policy
-from charts_py.resources.postgresql.archive import PLUGIN
+from charts_py.resources.postgresql.archive import PLUGIN, schedule_prefix
 
 _API_VERSION: Final = "postgresql.cnpg.io/v1"
 
@@ -33,10 +33,10 @@ _DIRECTORIES: Final = (
 def manifests(region: Region) -> list[Manifest]:
     if local_archive(region) is None:
         return []
-    return [*_base_backup_policy(), *_directory_policy()]
+    return [*_base_backup_policy(region), *_directory_policy()]
 
 
-def _base_backup_policy() -> list[Manifest]:
+def _base_backup_policy(region: Region) -> list[Manifest]:
     """Deny the base backups of an empty replacement, because a restore starts from the newest one.
 
     A database owns its directory if it archives WAL files there, or if it was restored, which requires an
@@ -60,7 +60,7 @@ def _base_backup_policy() -> list[Manifest]:
         },
         validations=[
             forbid_unless(f"{was_restored} || params.{_ARCHIVES_WAL}", message),
-            _backup_follows_upgrade(),
+            _backup_follows_upgrade(region),
         ],
     )
     policy["spec"]["paramKind"] = {"apiVersion": _API_VERSION, "kind": "Cluster"}
@@ -72,9 +72,9 @@ def _base_backup_policy() -> list[Manifest]:
     return [policy, binding]
 
 
-def _backup_follows_upgrade() -> dict[str, str]:
+def _backup_follows_upgrade(region: Region) -> dict[str, str]:
     """Delay the first backup of a new schedule, which could otherwise be taken of the old version."""
-    prefix = names.POSTGRESQL + names.POSTGRESQL_VERSION_MARKER
+    prefix = schedule_prefix(region) + names.POSTGRESQL_VERSION_MARKER
     schedule = "object.metadata.?labels[?'cnpg.io/scheduled-backup'].orValue('')"
     return forbid_unless(
         f"!{schedule}.startsWith('{prefix}') || {schedule} == '{prefix}' + string(params.{_DATA_VERSION})",

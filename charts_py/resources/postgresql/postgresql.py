@@ -190,7 +190,7 @@ def _cluster(region: Region, settings: Postgresql) -> Manifest:
         # A promoted server reads its source's archive to the end. Without a source, it would read its own.
         spec["replica"] = {"enabled": settings.replica_of is not None, "source": origin["name"]}
     if own_archive := local_archive(region):
-        spec["plugins"] = [postgresql_archive.archiver_plugin(own_archive)]
+        spec["plugins"] = [postgresql_archive.archiver_plugin(region, own_archive)]
     if identity := postgresql_archive.identity(region):
         spec["inheritedMetadata"]["labels"].update(identity.method.pod_labels)
         if identity.annotations:

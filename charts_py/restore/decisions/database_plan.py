@@ -11,7 +11,7 @@ from typing import Final, Literal
 
 from charts_py.contract.accessors import mappings, text, value_at
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.region import Region
+from charts_py.contract.region import Region, archives_across_regions
 from charts_py.resources.postgresql import archive
 
 GUIDE: Final = "docs/guides/postgresql.md#restore-from-the-archive"
@@ -48,6 +48,10 @@ def desired_directory(region: Region) -> str:
     return archive.server_name(region.postgresql.rebuilds, region.postgresql.upgraded_to)
 
 
+def bucket_key(region: Region) -> str:
+    return "backup.crossRegion" if archives_across_regions(region) else "backup.bucket"
+
+
 def has_started(live: Manifest | None) -> bool:
     """Return whether the Cluster has ever had a primary. Until then, it has no data of its own."""
     return bool(text(live, "status", "currentPrimary"))
@@ -66,8 +70,8 @@ def decide(situation: Situation) -> Plan:
     if not situation.is_bucket_available:
         return Plan(
             "fail",
-            "it is not restored, because its archive is only in backup.bucket, which is unavailable or has "
-            "no Velero backups; see docs/guides/postgresql.md#survive-the-loss-of-the-bucket",
+            f"it is not restored, because its archive is only in {bucket_key(region)}, which is unavailable "
+            "or has no Velero backups; see docs/guides/postgresql.md#survive-the-loss-of-the-bucket",
         )
     if archive.bootstrap_source(region) is None:
         return Plan("fail", f"the fleet file creates it empty; {_INCREASE}")

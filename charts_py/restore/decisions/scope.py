@@ -43,6 +43,8 @@ class Situation:
     secrets: Mapping[str, Manifest] = field(default_factory=dict)
     attached: Mapping[str, str] = field(default_factory=dict)
     """The UID of the existing volume that each claim gets instead of a download, or "" for an empty one."""
+    scheduled: Sequence[str] = ()
+    """The namespaces that the region backs up now."""
 
 
 @dataclass(kw_only=True)
@@ -94,13 +96,13 @@ def requested_parts(situation: Situation) -> list[str]:
     request = situation.request
     if request.parts or request.is_into_other_region:
         return list(request.parts)
-    namespaces = candidate_namespaces(request, situation.backup)
+    namespaces = candidate_namespaces(request, situation.backup, situation.scheduled)
     return [*MEMBER_CLAIMS, *(each for each in namespaces if not _is_unaffected(situation, each))]
 
 
-def candidate_namespaces(request: Request, backup: BackupContents) -> list[str]:
+def candidate_namespaces(request: Request, backup: BackupContents, scheduled: Sequence[str]) -> list[str]:
     """A team's namespace can be newer than the backup."""
-    teams = request.target.backup.namespaces or ()
+    teams = [each for each in scheduled if each != names.SYSTEM_NAMESPACE]
     return namespaces_of(request.parts or [names.NAMESPACE, *teams, *backed_up_namespaces(backup)])
 
 

@@ -8,13 +8,16 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from charts_py.contract import labels
-from charts_py.contract.accessors import sequence, string_set, value_at
+from charts_py.contract import labels, names
+from charts_py.contract.accessors import mapping, sequence, string_set, value_at
+from charts_py.contract.backup_coverage.declared import EXCLUDES_ANNOTATION, Exclusion, declared_claims
+from charts_py.contract.backup_coverage.records import Selection
 from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.resources.backup import password
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import POSTGRESQL, ObjectReview, Risk
+from charts_py.review.postgresql import archive_of
 from charts_py.review.rule_registry import on_apply
 
 _SCHEDULE: Final = "Schedule.velero.io"
@@ -51,6 +54,21 @@ _PAUSED_FOR_RECOVERY: Final = Risk(
 )
 
 
+_MOVE_GUIDE: Final = "docs/guides/postgresql.md#move-the-archive"
+
+_LOCATION_MOVES: Final = Risk(
+    RiskRule.BACKUPS_OUT_OF_SIGHT,
+    "the backups at the old location can no longer be restored from here, and no longer expire",
+    "copy them to the new location, or keep the old location until they have expired",
+)
+_STANDBY_MOVES: Final = Risk(
+    RiskRule.BACKUPS_OUT_OF_SIGHT,
+    "this region reads its source's archive from a new location, and a standby stops replicating if it has "
+    "not replayed all of the old one",
+    f"set postgresql.archiveInRegion in the source region, or follow {_MOVE_GUIDE}",
+)
+
+
 def is_for_recovery(review: ObjectReview, version: Manifest | None) -> bool:
     """Return whether `backup.recovering` caused this version of the object."""
     return review.built_in and value_at(version, "metadata", "annotations", labels.RECOVERING) == "true"
@@ -62,11 +80,8 @@ def backup_location_or_retention_changed(review: ObjectReview) -> Iterator[Risk]
     if review.updated and any(
         old and old != new for old, new in map(review.old_and_new, _ADDRESSES.get(kind, ()))
     ):
-        yield Risk(
-            RiskRule.BACKUPS_OUT_OF_SIGHT,
-            "the backups at the old location can no longer be restored from here, and no longer expire",
-            "copy them to the new location, or keep the old location until they have expired",
-        )
+        is_origin = review.built_in and review.object.name == names.POSTGRESQL_ORIGIN
+        yield _STANDBY_MOVES if is_origin else _LOCATION_MOVES
     if review.updated and kind in _RETENTION:
         old, new = review.old_and_new(_RETENTION[kind])
         has_archive = kind == _OBJECT_STORE or value_at(review.old, "spec", "backup", "barmanObjectStore")
@@ -92,6 +107,27 @@ def _retention_days(policy: object) -> float:
     """Without a policy, an archive keeps everything."""
     match = re.fullmatch("([0-9]{1,9})([dwm])", str(policy))
     return int(match[1]) * _DAYS_PER_UNIT[match[2]] if match else math.inf
+
+
+@on_apply
+def postgresql_archive_moved(review: ObjectReview) -> Iterator[Risk]:
+    if not review.is_a(POSTGRESQL):
+        return
+    old, new = archive_of(review.old), archive_of(review.new)
+    if (
+        not old
+        or not new
+        or {old.store, new.store} != {names.POSTGRESQL_ARCHIVE, names.POSTGRESQL_CROSS_REGION}
+    ):
+        return
+    buckets = ["backup.bucket", "backup.crossRegion"]
+    source, target = buckets if new.store == names.POSTGRESQL_CROSS_REGION else reversed(buckets)
+    yield Risk(
+        RiskRule.BACKUPS_OUT_OF_SIGHT,
+        f"the database starts to reach {target}, where it has no backup until the next base backup ends. "
+        f"Its earlier archive stays in {source}, and no longer expires",
+        f"give PostgreSQL access to {target} first, and follow {_MOVE_GUIDE}",
+    )
 
 
 @on_apply
@@ -130,6 +166,63 @@ def public_password_refused(review: ObjectReview, cluster: ClusterChange) -> Ite
             f"run `novacron doctor --cluster`, and follow {password.REPLACEMENT_GUIDE} if it says so",
             reduced_severity=Severity.WARNING,
         )
+
+
+@on_apply
+def backups_widened(review: ObjectReview) -> Iterator[Risk]:
+    if not (review.updated and review.is_a(_SCHEDULE)):
+        return
+    before, after = _selection(review.old), _selection(review.new)
+    candidates = {*after.included, *before.excluded}
+    added = [
+        each for each in candidates if after.includes_namespace(each) and not before.includes_namespace(each)
+    ]
+    if added:
+        yield Risk(
+            RiskRule.BACKUPS_WIDENED,
+            "the volumes and Secrets of these namespaces start to reach the bucket: "
+            + ", ".join(sorted(added)),
+            f"label each PVC or Secret that must stay out {labels.NO_BACKUP}=true",
+        )
+
+
+def _selection(schedule: Manifest | None) -> Selection:
+    return Selection.of(mapping(schedule, "spec", "template"))
+
+
+@on_apply
+def volume_exclusion_changed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+    if (
+        review.old is None
+        or review.new is None
+        or not review.is_a("PersistentVolumeClaim", "StatefulSet.apps")
+    ):
+        return
+    before, after = _exclusions(review.old), _exclusions(review.new)
+    for name in sorted(before.keys() & after.keys()):
+        if before[name] == after[name]:
+            continue
+        schedules = cluster.previous(_SCHEDULE) if after[name] else cluster.remaining(_SCHEDULE)
+        if not any(_selection(each).includes_namespace(review.object.namespace) for each in schedules):
+            continue
+        if not after[name]:
+            consequence = f"the volume {name} starts to reach the bucket"
+            yield Risk(RiskRule.BACKUPS_WIDENED, consequence, f"keep its label {labels.NO_BACKUP}")
+            continue
+
+        consequence = f"the volume {name} is no longer backed up"
+        if review.is_a("StatefulSet.apps"):
+            consequence = (
+                f"new PVCs of the template {name} are not backed up; existing ones need the label too"
+            )
+        fix = f"to keep its backups, remove the label {labels.NO_BACKUP} or its pod's {EXCLUDES_ANNOTATION}"
+        yield Risk(RiskRule.BACKUPS_END, consequence, fix)
+
+
+def _exclusions(manifest: Manifest) -> dict[str, bool]:
+    """Return whether each PVC or PVC template of the object has the exclusion label, by its name."""
+    claims = [each for each in declared_claims([manifest]) if each.manifest is not None]
+    return {each.name: each.exclusion is Exclusion.BY_LABEL for each in claims}
 
 
 def _archives_wal(cluster: Manifest | None) -> bool:

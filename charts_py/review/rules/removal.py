@@ -21,7 +21,7 @@ from charts_py.review.model import (
     ObjectReview,
     Risk,
 )
-from charts_py.review.postgresql import is_renamed_schedule
+from charts_py.review.postgresql import is_moved_archive, is_renamed_schedule
 from charts_py.review.rule_registry import on_apply, on_prune
 from charts_py.review.rules.availability import AUTOSCALERS
 from charts_py.review.rules.backups import is_for_recovery
@@ -143,7 +143,7 @@ _RISK_BY_KIND: Final[Mapping[str, Risk]] = {
 def needed_object_deleted(review: ObjectReview) -> Iterator[Risk]:
     risk = _RISK_BY_KIND.get(qualified_kind(review.object))
     is_temporary_policy = risk is _ADMISSION and is_for_recovery(review, review.old)
-    if risk and not is_temporary_policy and not is_renamed_schedule(review):
+    if risk and not is_temporary_policy and not is_renamed_schedule(review) and not is_moved_archive(review):
         yield risk
     if review.is_a(*AUTOSCALERS) and not _target_sets_replicas(review):
         yield _AUTOSCALER

@@ -11,12 +11,13 @@ from charts_py.contract.accessors import mapping, string_map, walk
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.pod_templates import TEMPLATE_FIELDS
 from charts_py.contract.selectors import Selector
 from charts_py.contract.third_party import DEFAULT_KUBERNETES
 from charts_py.validation.checks.built_in_objects import BUILT_IN_NAMESPACES, exists_in_every_cluster
 from charts_py.validation.checks.label_index import LabelIndex
 from charts_py.validation.checks.memo import Memo
-from charts_py.validation.checks.pods import TEMPLATE_FIELDS, Container, PodTemplate, pod_template
+from charts_py.validation.checks.pods import Container, PodTemplate, pod_template
 from charts_py.validation.checks.rule import Problem, suggest
 from charts_py.validation.checks.secret_producers import SecretName, secret_keys, secret_producers
 

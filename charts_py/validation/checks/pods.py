@@ -9,20 +9,8 @@ from typing import Any, Final, Literal
 
 from charts_py.contract.accessors import entries, mapping, mappings, number, string_map, text
 from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.pod_templates import TEMPLATE_FIELDS
 from charts_py.validation.checks.rule import suggest
-
-TEMPLATE_FIELDS: Final[dict[tuple[str, str], tuple[str, ...]]] = {
-    ("", "Pod"): (),
-    ("", "PodTemplate"): ("template",),
-    ("apps", "Deployment"): ("spec", "template"),
-    ("apps", "StatefulSet"): ("spec", "template"),
-    ("apps", "DaemonSet"): ("spec", "template"),
-    ("apps", "ReplicaSet"): ("spec", "template"),
-    ("batch", "Job"): ("spec", "template"),
-    ("batch", "CronJob"): ("spec", "jobTemplate", "spec", "template"),
-    ("argoproj.io", "Rollout"): ("spec", "template"),
-}
-"""The path of the pod template in each kind that creates pods."""
 
 Role = Literal["main", "sidecar", "init", "ephemeral"]
 _ROLES: Final[Mapping[str, Role]] = {

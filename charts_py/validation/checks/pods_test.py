@@ -3,7 +3,8 @@ from typing import Any
 import pytest
 
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.validation.checks.pods import TEMPLATE_FIELDS, pod_template
+from charts_py.contract.pod_templates import TEMPLATE_FIELDS
+from charts_py.validation.checks.pods import pod_template
 
 SPEC: dict[str, Any] = {
     "initContainers": [

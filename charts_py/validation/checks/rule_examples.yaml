@@ -106,13 +106,11 @@ backup-skips-volume:
   - [PersistentVolumeClaim shop/data, {}]
 backup-exclusion-ignored:
   - [Schedule.velero.io velero/novacron-hourly-backup, {spec: {template: {includedNamespaces: [shop]}}}]
-  - - StatefulSet.apps shop/cache
+  - - Deployment.apps shop/cache
     - spec:
-        template: {metadata: {annotations: {backup.velero.io/backup-volumes-excludes: data}}, spec: {containers: []}}
-        volumeClaimTemplates: [{metadata: {name: data}}]
-volume-not-backed-up:
-  - [Schedule.velero.io velero/novacron-hourly-backup, {spec: {template: {includedNamespaces: [novacron]}}}]
-  - [PersistentVolumeClaim shop/data, {}]
+        template:
+          metadata: {annotations: {backup.velero.io/backup-volumes-excludes: data}}
+          spec: {containers: [], volumes: [{name: data, persistentVolumeClaim: {claimName: made-by-hand}}]}
 workload-selectors-overlap: [*web, [Deployment.apps shop/other, *workload]]
 consensus-client-unlisted:
   - - StatefulSet.apps novacron/novacron-consensus

@@ -1,4 +1,4 @@
-"""Report a PostgreSQL that no other region replicates. Unlike most rules, this needs all regions."""
+"""Report a PostgreSQL of which no other region has a copy. Unlike most rules, this needs all regions."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.region import Region, local_archive
+from charts_py.contract.region import Region, archives_across_regions, local_archive
 from charts_py.validation.checks.rule import Rule, RuleSeverity
 from charts_py.validation.finding import Finding
 
 RULE: Final = Rule(
     "postgresql-standby-missing",
     RuleSeverity.ADVICE,
-    "Every PostgreSQL that accepts writes has a standby in another region.",
+    "Every PostgreSQL that accepts writes has its archive or a standby in another region.",
 )
 
 _CLUSTER: Final = ObjectId(
@@ -26,6 +26,8 @@ def findings(regions: Sequence[Region]) -> Iterator[Finding]:
     """Yield the findings for the regions of one environment, with their severity."""
     replicated = {region.postgresql.replica_of for region in regions if region.postgresql}
     for region in regions:
+        if archives_across_regions(region):
+            continue
         if region.postgresql and not region.postgresql.replica_of and region.name not in replicated:
             yield Finding(
                 RULE.id, region.path, _CLUSTER, "", _message(region), severity=RULE.level(region.checks)
@@ -36,12 +38,12 @@ def _message(region: Region) -> str:
     standby = f"postgresql.replicaOf to {region.name!r} in another region"
     if local_archive(region):
         problem = (
-            "no other region has a standby, and backup.crossRegion does not copy the archive, so losing the "
-            f"region and its bucket loses the database. Set {standby}"
+            "no other region has a standby or the archive, so losing the region and its bucket loses the "
+            f"database. Set {standby}, or archive to backup.crossRegion"
         )
     else:
         problem = (
             "the database has no archive and no standby, so losing the region loses it. Enable backup, and "
-            f"set {standby}"
+            f"set backup.crossRegion, or {standby}"
         )
     return f"{problem}. To accept the risk, set checks.rules.{RULE.id} to ignore in the region."

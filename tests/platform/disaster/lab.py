@@ -26,7 +26,7 @@ from tests.harness.processes import Supervisor
 from tests.harness.toolchain import BINARIES
 from tests.platform import add_ons, cluster, deployment, external_secrets
 from tests.platform.disaster import velero
-from tests.platform.fleet import ENVIRONMENT, REGION, TEAM_NAMESPACE, Fleet
+from tests.platform.fleet import ENVIRONMENT, REGION, Fleet
 from tests.platform.platform import TIMEOUT_SECONDS, Platform, pod_problems, wait_for
 from tests.pods import local_cluster, network
 from tests.pods.fleet import GATEWAY
@@ -159,7 +159,6 @@ def _create_fleet(directory: Path) -> Fleet:
         region["dwcp"]["acp"]["nodes"] = 1
         region["network"] = {"dwcpEndpoint": GATEWAY}
         region["store"] = {"hosts": [{"name": HOST}]}
-        region["backup"]["namespaces"] = [TEAM_NAMESPACE]
 
     manifests = fleet.root / "fleet" / "manifests" / ENVIRONMENT
     manifests.mkdir(parents=True)

@@ -23,7 +23,7 @@ def manifests(target):
     """Return the Cluster, the ObjectStore and the NovaCronRegion."""
     rebuilds = target.postgresql.rebuilds
     (cluster,) = (each for each in postgresql.manifests(target) if each["kind"] == "Cluster")
-    store = make("ObjectStore", f"novacron/{names.POSTGRESQL_ARCHIVE}", "barmancloud.cnpg.io/v1")
+    store = make("ObjectStore", f"novacron/{archive.store_name(target)}", "barmancloud.cnpg.io/v1")
     window = {"lastSuccessfulBackupTime": "2025-12-31T00:00:00Z"}
     store["status"] = {"serverRecoveryWindow": {archive.server_name(max(rebuilds - 1, 0), None): window}}
     spec = {"postgresql": {"rebuilds": rebuilds}}

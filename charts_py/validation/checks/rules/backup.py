@@ -10,6 +10,7 @@ from charts_py.contract import names, selectors
 from charts_py.contract.accessors import mapping, mappings, string_map, text, texts, walk
 from charts_py.contract.labels import APP, NO_BACKUP
 from charts_py.contract.manifest import ObjectId
+from charts_py.resources.backup.team_namespaces import delegated_namespaces
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
 
@@ -25,9 +26,15 @@ def backup_specs(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
 def backup_namespace_missing(view: ClusterView) -> Iterator[Problem]:
     """Every namespace that a backup or its hooks include or exclude exists."""
     lists = "includedNamespaces|excludedNamespaces[]"
+    # Synth adds these namespaces to the Schedules, so a missing one is reported at the object that uses it.
+    used: set[str] = set()
+    for identity, manifest in view.objects:
+        used.update([identity.namespace, *delegated_namespaces(identity, manifest)])
+
     for owner, base, spec in backup_specs(view):
+        derived = used if owner.name in names.BACKUP_SCHEDULES else ()
         for field, name in walk(spec, f"{lists} hooks.resources[].{lists}", base):
-            if isinstance(name, str) and "*" not in name:
+            if isinstance(name, str) and "*" not in name and name not in derived:
                 yield from view.check_reference(owner, field, "Namespace", "", name)
 
 

@@ -2,7 +2,7 @@ import pytest
 
 HOURLY, DAILY = (f"Schedule.velero.io velero/novacron-{name}-backup" for name in ("hourly", "daily-full"))
 CLAIM = "PersistentVolumeClaim shop/files"
-RULES = ("volume-not-backed-up", "backup-skips-volume", "backup-exclusion-ignored")
+RULES = ("backup-skips-volume", "backup-exclusion-ignored")
 
 
 @pytest.fixture
@@ -40,7 +40,7 @@ def use_local_path(shop, annotations):
 @pytest.mark.parametrize(
     ("field", "value", "expected"),
     [
-        ("spec.template.includedNamespaces", ["blog"], "Add shop to backup.namespaces"),
+        ("spec.template.includedNamespaces", ["blog"], "no active Schedule includes shop"),
         ("spec.paused", True, "no active Schedule"),
         ("spec.template.labelSelector", {"matchLabels": {"backup": "yes"}}, "label selector"),
         ("spec.template.excludedResources", ["pvc"], "resource filter"),
@@ -100,7 +100,11 @@ def test_annotated_job_is_reported_until_the_policy_overrides_it(shop):
     assert messages(shop) == []
 
 
-@pytest.mark.parametrize(("excluded", "findings"), [("tmp,data", 1), ("tmp", 0)])
-def test_exclusion_by_annotation_is_reported_only_for_a_claim(shop, excluded, findings):
-    mount(shop, "Deployment", annotations={"backup.velero.io/backup-volumes-excludes": excluded})
-    assert len(shop.locations("backup-exclusion-ignored")) == findings
+@pytest.mark.parametrize(("other", "findings"), [("StatefulSet", 1), ("Job", 0)])
+def test_exclusion_is_reported_if_a_running_pod_disagrees_until_a_label_decides(shop, other, findings):
+    mount(shop, "Deployment", annotations={"backup.velero.io/backup-volumes-excludes": "tmp,data"})
+    mount(shop, other)
+    assert shop.locations("backup-exclusion-ignored") == [(CLAIM, "metadata")] * findings
+
+    shop.put(CLAIM, "metadata.labels", {"velero.io/exclude-from-backup": "false"})
+    assert messages(shop) == []

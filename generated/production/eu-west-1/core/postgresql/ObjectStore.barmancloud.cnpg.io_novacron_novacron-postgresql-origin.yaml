@@ -16,7 +16,7 @@ metadata:
     argocd.argoproj.io/sync-options: SkipDryRunOnMissingResource=true
 spec:
   configuration:
-    destinationPath: s3://novacron-backups-us-east-1/postgresql/production/us-east-1
+    destinationPath: s3://novacron-backups-eu-west-1/postgresql/production/us-east-1
     s3Credentials:
       accessKeyId:
         name: novacron-postgresql-origin
@@ -39,4 +39,4 @@ spec:
         memory: 512Mi
     env:
     - name: AWS_DEFAULT_REGION
-      value: us-east-1
+      value: eu-west-1

@@ -70,6 +70,6 @@ spec:
   plugins:
   - name: barman-cloud.cloudnative-pg.io
     parameters:
-      barmanObjectName: novacron-postgresql-archive
+      barmanObjectName: novacron-postgresql-cross-region
       serverName: novacron-postgresql-0
     isWALArchiver: true

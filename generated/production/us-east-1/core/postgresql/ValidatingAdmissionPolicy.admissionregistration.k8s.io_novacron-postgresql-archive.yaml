@@ -36,7 +36,7 @@ spec:
   - expression: params.spec.?bootstrap.?recovery.hasValue() || params.?status.?conditions.orValue([]).exists(c, c.type == 'ContinuousArchiving' && c.status == 'True')
     message: the database does not archive its WAL, so the archive may belong to an earlier database; see docs/runbooks/novacron-postgresql-archive-late.md
     reason: Forbidden
-  - expression: '!object.metadata.?labels[?''cnpg.io/scheduled-backup''].orValue('''').startsWith(''novacron-postgresql-pg'') || object.metadata.?labels[?''cnpg.io/scheduled-backup''].orValue('''') == ''novacron-postgresql-pg'' + string(params.?status.?pgDataImageInfo.?majorVersion.orValue(0))'
+  - expression: '!object.metadata.?labels[?''cnpg.io/scheduled-backup''].orValue('''').startsWith(''novacron-postgresql-cross-region-pg'') || object.metadata.?labels[?''cnpg.io/scheduled-backup''].orValue('''') == ''novacron-postgresql-cross-region-pg'' + string(params.?status.?pgDataImageInfo.?majorVersion.orValue(0))'
     message: the major upgrade has not finished; CloudNativePG retries this backup
     reason: Forbidden
   paramKind:

@@ -816,7 +816,7 @@ spec:
                     default: false
                   bucket:
                     type: object
-                    description: Bucket for the hourly and daily backups and the PostgreSQL archive. Required if backups are enabled.
+                    description: Bucket for the hourly and daily backups, and for the PostgreSQL archive unless `crossRegion` is set. Required if backups are enabled.
                     required:
                     - name
                     - region
@@ -839,7 +839,7 @@ spec:
                         description: URL of an S3-compatible service other than Amazon S3.
                   crossRegion:
                     type: object
-                    description: Bucket for the cross-region backup. Choose a distant cloud region, so that the backup survives the loss of this one.
+                    description: Bucket for the cross-region backup and the PostgreSQL archive. Choose a distant cloud region, so that they survive the loss of this one.
                     required:
                     - name
                     - region
@@ -935,7 +935,7 @@ spec:
                     items:
                       type: string
                       pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
-                    description: Your teams' namespaces to back up with their volumes, in addition to NovaCron's namespaces.
+                    description: 'Further namespaces to back up: those that the fleet does not deploy, or that have only Secrets to keep. NovaCron''s namespaces and those in which the fleet has volumes are always included.'
                   recovering:
                     type: boolean
                     description: Whether the region is being restored. While this is true, Velero neither creates nor expires backups, and external-dns does not publish the region's API host or DWCP endpoint. If the region is also in `argocd.lostRegions`, the external-dns add-on publishes no names at all.
@@ -1143,6 +1143,9 @@ spec:
                     type: integer
                     minimum: 16
                     description: Major version of `image` after a major upgrade, such as 18. Change both in one commit, which gives the database a new archive directory and a base backup. Keep it afterwards.
+                  archiveInRegion:
+                    type: boolean
+                    description: Keeps the archive in `backup.bucket` instead of `backup.crossRegion`. The database then survives the loss of its region only through a standby.
                 x-kubernetes-validations:
                 - rule: '!has(self.promotedFrom) || !has(self.replicaOf)'
                   message: 'replicaOf and promotedFrom are mutually exclusive: remove replicaOf to promote the database'
@@ -1285,7 +1288,7 @@ spec:
             - rule: '!has(self.redis) || self.security.certificates == ''cert-manager'''
               message: 'Redis uses TLS with a certificate from cert-manager: set security.certificates to cert-manager'
             - rule: '!has(self.postgresql) || self.postgresql.rebuilds == 0 || self.backup.enabled'
-              message: 'postgresql.rebuilds restores the database from its archive in backup.bucket: set backup.enabled to true'
+              message: 'postgresql.rebuilds restores the database from its archive: set backup.enabled to true'
             - rule: '!has(self.provider) || self.provider in [''aws'', ''none''] || !has(self.backup) || !has(self.backup.bucket) || !has(self.backup.bucket.endpoint)'
               message: backup.bucket.endpoint applies only to S3, so it requires provider aws or none
             - rule: '!has(self.provider) || self.provider in [''aws'', ''none''] || !has(self.backup) || !has(self.backup.crossRegion) || !has(self.backup.crossRegion.endpoint)'

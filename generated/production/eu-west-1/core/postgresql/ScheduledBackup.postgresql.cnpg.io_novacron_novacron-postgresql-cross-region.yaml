@@ -2,7 +2,7 @@
 apiVersion: postgresql.cnpg.io/v1
 kind: ScheduledBackup
 metadata:
-  name: novacron-postgresql
+  name: novacron-postgresql-cross-region
   namespace: novacron
   labels:
     app: novacron-postgresql
@@ -15,7 +15,7 @@ metadata:
     argocd.argoproj.io/sync-wave: "0"
     argocd.argoproj.io/sync-options: SkipDryRunOnMissingResource=true
 spec:
-  schedule: 0 0 1 * * *
+  schedule: 0 7 1 * * *
   immediate: true
   cluster:
     name: novacron-postgresql

@@ -2,7 +2,7 @@
 apiVersion: barmancloud.cnpg.io/v1
 kind: ObjectStore
 metadata:
-  name: novacron-postgresql-archive
+  name: novacron-postgresql-cross-region
   namespace: novacron
   labels:
     app: novacron-postgresql
@@ -16,7 +16,7 @@ metadata:
     argocd.argoproj.io/sync-options: SkipDryRunOnMissingResource=true
 spec:
   configuration:
-    destinationPath: s3://novacron-backups-us-east-1/postgresql/production/us-east-1
+    destinationPath: s3://novacron-backups-ap-southeast-1/postgresql/production/eu-west-1
     s3Credentials:
       accessKeyId:
         name: novacron-postgresql-archive
@@ -39,4 +39,4 @@ spec:
         memory: 512Mi
     env:
     - name: AWS_DEFAULT_REGION
-      value: us-east-1
+      value: ap-southeast-1

@@ -1,0 +1,100 @@
+"""Decide which namespaces the Schedules include besides the configured ones.
+
+A backup also has every Secret of its namespaces, so a namespace without volumes stays out.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from charts_py.contract import names
+from charts_py.contract.accessors import identify, mapping, text, texts
+from charts_py.contract.backup_coverage.declared import declared_claims
+from charts_py.contract.backup_coverage.records import Selection, has_exclusion_label
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.region import Region
+from charts_py.contract.schema.patterns import DNS_LABEL
+from charts_py.resources.patch import patched
+from charts_py.resources.prerequisites.add_ons import ADD_ONS
+
+_GROUPS_WITHOUT_VOLUMES: Final = (
+    *("k8s.io", names.API_GROUP, "argoproj.io", "bitnami.com", "cert-manager.io", "cilium.io"),
+    *("external-secrets.io", "istio.io", "karmada.io", "keda.sh", "traefik.io", "velero.io"),
+    "monitoring.coreos.com",
+)
+"""These groups and their subgroups have no operator that creates PVCs, except for `_KINDS_WITH_VOLUMES`."""
+
+_KINDS_WITH_VOLUMES: Final = frozenset(
+    f"{kind}.monitoring.coreos.com" for kind in ("Alertmanager", "Prometheus", "ThanosRuler")
+)
+
+_DESTINATIONS: Final = {
+    "Application.argoproj.io": ("spec", "destination"),
+    "ApplicationSet.argoproj.io": ("spec", "template", "spec", "destination"),
+}
+
+
+def with_volumes(region: Region, manifests: Sequence[Manifest]) -> set[str]:
+    """Return the namespaces in which these objects have, or may create, a volume that is not excluded."""
+    certain = {claim.owner.namespace for claim in declared_claims(manifests) if not claim.is_excluded}
+
+    possible: set[str] = set()
+    excluded = {"", names.VELERO_NAMESPACE, names.DRILL_NAMESPACE}
+    for manifest in manifests:
+        identity = identify(manifest)
+        if identity is None:
+            continue
+        if not has_exclusion_label(manifest):
+            possible.update(delegated_namespaces(identity, manifest))
+        elif qualified_kind(identity) == "Namespace":
+            # Velero rejects a backup that lists a namespace with this label.
+            excluded.add(identity.name)
+
+    # The Secrets of these namespaces control the cluster, so only a declared volume justifies their upload.
+    platform = {region.monitoring.namespace, names.ARGOCD_NAMESPACE, names.ISTIO_NAMESPACE}
+    platform.update(chart.namespace for add_on in ADD_ONS for chart in add_on.charts)
+    return (certain | (possible - platform)) - excluded
+
+
+def delegated_namespaces(identity: ObjectId, manifest: Manifest) -> Iterator[str]:
+    """Yield the namespace in which an operator or Argo CD may create volumes for this object."""
+    kind, group = qualified_kind(identity), f".{identity.group}"
+    if kind in _DESTINATIONS:
+        destination = mapping(manifest, *_DESTINATIONS[kind])
+        server, namespace = text(destination, "server"), text(destination, "namespace")
+        is_local = server == "https://kubernetes.default.svc" or text(destination, "name") == "in-cluster"
+        if is_local and re.fullmatch(DNS_LABEL, namespace):
+            yield namespace
+        return
+
+    is_known = "." not in identity.group or any(
+        group.endswith(f".{each}") for each in _GROUPS_WITHOUT_VOLUMES
+    )
+    if kind in _KINDS_WITH_VOLUMES or not is_known:
+        yield identity.namespace
+
+
+def is_generated_schedule(manifest: Manifest) -> bool:
+    identity = identify(manifest)
+    if identity is None or qualified_kind(identity) != "Schedule.velero.io":
+        return False
+    return identity.namespace == names.VELERO_NAMESPACE and identity.name in names.BACKUP_SCHEDULES
+
+
+def scheduled(manifests: Sequence[Manifest]) -> set[str]:
+    """Return the namespaces that NovaCron's Schedules among these objects list."""
+    schedules = filter(is_generated_schedule, manifests)
+    return {name for each in schedules for name in texts(each, "spec", "template", "includedNamespaces")}
+
+
+def including(namespaces: set[str], schedule: Manifest) -> Manifest:
+    """Return the Schedule with these namespaces, except those that a patch already includes or excludes."""
+    selection = Selection.of(mapping(schedule, "spec", "template"))
+    added = sorted(each for each in namespaces if not selection.mentions(each))
+    if not added:
+        return schedule
+    change = {"spec": {"template": {"includedNamespaces": [*selection.included, *added]}}}
+    extended: Manifest = patched(schedule, change)
+    return extended
