@@ -14,8 +14,8 @@ from charts_py.validation.warning_summary import count_distinct, summary_lines, 
 
 MAX_LINES: Final = 3
 
-_BACKUP_RULES: Final = ("backup-skips-volume", "postgresql-standby-missing")
-"""These findings can cost data, so they must not vanish among those about style."""
+_BACKUP_RULE: Final = "postgresql-standby-missing"
+"""Its findings can cost data, so they must not vanish among those about style."""
 
 History = Mapping[str, int]
 """A number for the digest of each warning. A warning that first appeared in a later run has a higher one."""
@@ -74,8 +74,8 @@ class RunWarnings:
         def entries_of(*warnings: str) -> list[_Entry]:
             return [_Entry(text=each, appeared=history[_digest(each)]) for each in warnings]
 
-        missing_backups = [each for each in self.findings if each.rule in _BACKUP_RULES]
-        others = [each for each in self.findings if each.rule not in _BACKUP_RULES]
+        missing_backups = [each for each in self.findings if each.rule == _BACKUP_RULE]
+        others = [each for each in self.findings if each.rule != _BACKUP_RULE]
         by_urgency = [
             *entries_of(*self.skipped_steps[1:], *self.changes, *self.fleet),
             *_finding_entries(missing_backups, history),

@@ -1,7 +1,5 @@
 import itertools
 
-import pytest
-
 from charts_py.contract.manifest import ObjectId
 from charts_py.synth.run_warnings import RunWarnings
 from charts_py.validation.finding import Finding
@@ -45,12 +43,11 @@ def test_new_finding_is_named_and_omitted_findings_are_counted():
     assert count.startswith("there are 4 more warnings. ")
 
 
-@pytest.mark.parametrize("rule", ["backup-skips-volume", "postgresql-standby-missing"])
-def test_data_without_a_copy_is_named_before_the_other_findings(rule):
-    claim = ObjectId(group="", kind="PersistentVolumeClaim", namespace="shop", name="data")
-    missing = Finding(rule, "lab/east", claim, "", "add its namespace")
+def test_data_without_a_copy_is_named_before_the_other_findings():
+    cluster = ObjectId(group="postgresql.cnpg.io", kind="Cluster", namespace="shop", name="data")
+    missing = Finding("postgresql-standby-missing", "lab/east", cluster, "", "add a standby")
     first, others = RunWarnings(findings=[*findings("a", "b"), missing]).summary({})
-    assert "PersistentVolumeClaim shop/data" in first
+    assert "shop/data: add a standby" in first
     assert others.startswith("2 findings")
 
 

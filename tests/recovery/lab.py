@@ -114,6 +114,7 @@ def _schedule_only_shop(region: Object) -> None:
     patch = {"spec": {"template": {"excludedNamespaces": ["blog"]}}}
     for name in names.BACKUP_SCHEDULES:
         region.setdefault("patches", {})[f"Schedule/{name}"] = copy.deepcopy(patch)
+    region["checks"] = {"rules": {"backup-skips-volume": "warning"}}
 
 
 class Lab:

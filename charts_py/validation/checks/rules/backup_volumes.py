@@ -26,7 +26,7 @@ _LOCAL_PATH: Final = "rancher.io/local-path"
 _OPT_OUT: Final = f'label the PVC {NO_BACKUP}: "true"'
 
 
-@rule("backup-skips-volume", RuleSeverity.ADVICE)
+@rule("backup-skips-volume", RuleSeverity.DEFAULT_ERROR)
 def backup_skips_volume(view: ClusterView) -> Iterator[Problem]:
     """In a region with `backup.enabled`, an active Schedule selects every PVC, and Velero can read it."""
     for claim in view.derived(_unlabeled_claims):
