@@ -118,11 +118,12 @@ def test_unsupported_yaml_layout_is_rejected_with_manual_instructions(text):
 def test_repository_fleet_files_can_be_edited_twice(file):
     data = file.read_bytes()
     once = set_values(data, file.name, {("version",): "4.0.0", DIGEST: "sha256:a"})
-    assert len(once.splitlines()) == len(data.splitlines()) + 2
+    images = read_yaml(data, file.name).root.value.get("images", {})
+    assert len(once.splitlines()) == len(data.splitlines()) + (2 if images else 3)
     twice = set_values(once, file.name, {("version",): "5.0.0", DIGEST: "sha256:b"})
     root = read_yaml(twice, file.name).root
     assert root.value["version"] == "5.0.0"
-    assert root.value["images"] == {"registry": "ghcr.io/novacron", "api": {"digest": "sha256:b"}}
+    assert root.value["images"] == {**images, "api": {"digest": "sha256:b"}}
 
 
 OVERRIDES = ("argocd", "layers", "app/shop", "overrides")
