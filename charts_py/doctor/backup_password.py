@@ -12,7 +12,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.doctor import results
-from charts_py.resources.backup.password import PUBLIC_PASSWORD, REPLACEMENT_GUIDE
+from charts_py.resources.backup.password import PUBLIC_PASSWORD
 from charts_py.resources.prerequisites.prerequisites import AccessDenied, Prerequisite
 
 NAME: Final = "backup password"
@@ -43,7 +43,7 @@ def check_password(secret: object) -> Prerequisite:
     if password == PUBLIC_PASSWORD:
         advice = (
             "if the buckets hold backups, do not just change the Secret, because another password cannot "
-            f"read them. Follow {REPLACEMENT_GUIDE}"
+            f"read them. Follow {names.BACKUP_PASSWORD_GUIDE}"
         )
         return results.failed(NAME, "Velero's public default, with which the cluster refuses backups", advice)
     return results.passed(NAME, "not Velero's default")

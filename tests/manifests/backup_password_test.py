@@ -2,6 +2,7 @@
 
 import pytest
 
+from charts_py.contract import names
 from charts_py.resources.backup import password
 from tests.fakes.reviewed_change import manifest
 from tests.fakes.schemaless_crd import schemaless_crd
@@ -48,9 +49,9 @@ def set_password(kubectl, value):
 @pytest.mark.parametrize("value", ["static-passw0rd", "static-passw0rd\n", "static-passw0rd\r\n"])
 def test_public_password_stops_new_backups_and_expiry_but_not_restores(kubectl, value):
     set_password(kubectl, value)
-    assert password.REPLACEMENT_GUIDE in try_create(kubectl)
-    assert password.REPLACEMENT_GUIDE in try_create(kubectl, status={"phase": "New"})
-    assert password.REPLACEMENT_GUIDE in try_create(kubectl, "DeleteBackupRequest")
+    assert names.BACKUP_PASSWORD_GUIDE in try_create(kubectl)
+    assert names.BACKUP_PASSWORD_GUIDE in try_create(kubectl, status={"phase": "New"})
+    assert names.BACKUP_PASSWORD_GUIDE in try_create(kubectl, "DeleteBackupRequest")
 
     assert try_create(kubectl, status={"phase": "Completed"}) == ""
     assert try_create(kubectl, "Restore") == ""

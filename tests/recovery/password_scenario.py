@@ -21,11 +21,11 @@ from tests.recovery.procedures import RUN, back_up_and_change, guide_command, re
 _GUIDE = "backup-password"
 _PREFIX = f"production/{REGION}"
 _BUCKETS = (velero.BUCKET, velero.CROSS_REGION_BUCKET)
-_BINDING = f"ValidatingAdmissionPolicyBinding/{password.POLICY}"
+_BINDING = f"ValidatingAdmissionPolicyBinding/{names.BACKUP_PASSWORD_POLICY}"
 _KEY_FILES = ("kopia.repository", "kopia.blobcfg")
 """The files of a repository that a password change rewrites. The first has the encrypted master key."""
 
-_GENERATE, _STOP, _VARIABLES, _COPY, _DELETE, _SWITCH = examples(password.REPLACEMENT_GUIDE, "")
+_GENERATE, _STOP, _VARIABLES, _COPY, _DELETE, _SWITCH = examples(names.BACKUP_PASSWORD_GUIDE, "")
 
 
 def check_prerequisites() -> None:
@@ -84,9 +84,14 @@ def _refuse_backups(lab: Lab) -> None:
 
     create = f"velero backup create refused --from-schedule {names.HOURLY_BACKUP}"
     probe = f"{create} -o json | kubectl create --dry-run=server -f - || true"
-    wait_until("the policy is active", lambda: password.POLICY in lab.shell(probe), seconds=60, interval=1)
+    wait_until(
+        "the policy is active",
+        lambda: names.BACKUP_PASSWORD_POLICY in lab.shell(probe),
+        seconds=60,
+        interval=1,
+    )
     for command in (create, "velero backup delete before --confirm", f"novacron doctor --cluster {_PREFIX}"):
-        check_contains(password.REPLACEMENT_GUIDE, lab.shell(command, code=1))
+        check_contains(names.BACKUP_PASSWORD_GUIDE, lab.shell(command, code=1))
     _check_restore(lab, "before")
 
 

@@ -16,16 +16,12 @@ from charts_py.contract.manifest import Manifest
 from charts_py.resources.admission import forbid_unless, match_writes, validating_policy
 from charts_py.resources.backup.locations import API_VERSION
 
-POLICY: Final = f"{names.PRODUCT}-backup-password"
-
 PUBLIC_PASSWORD: Final = b"static-passw0rd"
 """Velero 1.18 defines it in pkg/repository/keys/keys.go."""
 
-REPLACEMENT_GUIDE: Final = "docs/guides/backup-password.md"
-
 _MESSAGE: Final = (
     f"The Secret {names.VELERO_NAMESPACE}/{names.VELERO_PASSWORD_SECRET} has Velero's public password, "
-    f"so no backup is created or deleted. Replace the password as {REPLACEMENT_GUIDE} describes"
+    f"so no backup is created or deleted. Replace the password as {names.BACKUP_PASSWORD_GUIDE} describes"
 )
 
 
@@ -37,7 +33,7 @@ def manifests() -> list[Manifest]:
     # Velero also creates a finished Backup for each one that it finds in a bucket.
     is_new = "!(object.?status.?phase.orValue('') in ['Completed', 'PartiallyFailed', 'Failed'])"
     policy, binding = validating_policy(
-        POLICY,
+        names.BACKUP_PASSWORD_POLICY,
         component="backup",
         namespaces=(names.VELERO_NAMESPACE,),
         # The last backups must not expire while no new ones take their place.

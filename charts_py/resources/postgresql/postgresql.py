@@ -6,7 +6,6 @@ the Secret `novacron-postgresql-app`, which CloudNativePG creates.
 
 from __future__ import annotations
 
-import math
 from typing import Any, Final
 
 from charts_py.contract import labels, names, third_party
@@ -18,6 +17,7 @@ from charts_py.contract.region import Region, local_archive
 from charts_py.contract.schema.quantity import parse
 from charts_py.contract.settings.compute import Resources, compute
 from charts_py.contract.settings.databases import Postgresql
+from charts_py.contract.zone_loss import servers_in_fullest_zone
 from charts_py.resources import pods, volumes
 from charts_py.resources.mesh import sidecar
 from charts_py.resources.network import policies as network_policies
@@ -28,9 +28,6 @@ from charts_py.resources.postgresql import archive_policies
 
 DATABASE: Final = "app"
 """The name of the application database, and of the user that owns it."""
-
-ZONES: Final = 3
-"""The number of zones over which a region spreads its servers."""
 
 POOLER_COUNT: Final = 2
 POOLER_RESOURCES: Final[Resources] = compute("250m", "128Mi")
@@ -117,20 +114,11 @@ def synchronous_replication(servers: int) -> dict[str, Any]:
     """
     return {
         "method": "any",
-        "number": _servers_in_fullest_zone(servers),
+        "number": servers_in_fullest_zone(servers),
         # With `preferred`, the primary would confirm commits alone when its replicas are gone.
         "dataDurability": "required",
         "failoverQuorum": True,
     }
-
-
-def replicas_after_zone_loss(servers: int) -> int:
-    """Return how many replicas remain to confirm commits if the fullest zone fails."""
-    return servers - _servers_in_fullest_zone(servers) - 1
-
-
-def _servers_in_fullest_zone(servers: int) -> int:
-    return math.ceil(servers / ZONES)
 
 
 def pooler_parameters(settings: Postgresql) -> dict[str, str]:

@@ -9,6 +9,7 @@ from charts_py.contract import names
 from charts_py.contract.region import Region
 from charts_py.contract.settings.databases import Archive, DatabaseVolume, Postgresql
 from charts_py.contract.settings.platform import Backup, Bucket
+from charts_py.contract.zone_loss import replicas_after_zone_loss
 from charts_py.fleet.check import check_document
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.resources import volumes
@@ -81,16 +82,14 @@ def test_every_allowed_size_keeps_its_commits_after_the_loss_of_any_zone(replica
         # CloudNativePG's rule R + W > N, for reachable (R), confirming (W) and total (N) replicas.
         assert (instances - lost) + confirming > replicas
         remaining_replicas.add(instances - lost - 1)
-    assert min(remaining_replicas) == postgresql.replicas_after_zone_loss(instances)
+    assert min(remaining_replicas) == replicas_after_zone_loss(instances)
     assert (min(remaining_replicas) >= confirming) == (replicas != 3), "only this size blocks writes"
 
 
 def test_default_size_survives_a_zone_and_has_no_fewer_instances_than_in_3_7() -> None:
     spec = cluster(LAB)
     assert spec["instances"] >= 4
-    assert (
-        postgresql.replicas_after_zone_loss(spec["instances"]) >= spec["postgresql"]["synchronous"]["number"]
-    )
+    assert replicas_after_zone_loss(spec["instances"]) >= spec["postgresql"]["synchronous"]["number"]
 
 
 @pytest.mark.parametrize(("replicas", "needed"), [(2, 1), (3, 2), (4, 2), (9, 4)])

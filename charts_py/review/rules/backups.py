@@ -14,7 +14,6 @@ from charts_py.contract.backup_coverage.declared import EXCLUDES_ANNOTATION, Exc
 from charts_py.contract.backup_coverage.records import Selection
 from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.resources.backup import password
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import POSTGRESQL, ObjectReview, Risk
 from charts_py.review.postgresql import archive_of
@@ -158,12 +157,16 @@ def backups_stopped_or_narrowed(review: ObjectReview) -> Iterator[Risk]:
 @on_apply
 def public_password_refused(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
     """This is only a warning, because the manifests do not show which password a cluster has."""
-    is_added = review.old is None and review.is_a(_POLICY_BINDING) and review.object.name == password.POLICY
+    is_added = (
+        review.old is None
+        and review.is_a(_POLICY_BINDING)
+        and review.object.name == names.BACKUP_PASSWORD_POLICY
+    )
     if is_added and any(cluster.previous(_SCHEDULE)):
         yield Risk(
             RiskRule.BACKUPS_END,
             "if the cluster has Velero's public password, backups stop until you replace it",
-            f"run `novacron doctor --cluster`, and follow {password.REPLACEMENT_GUIDE} if it says so",
+            f"run `novacron doctor --cluster`, and follow {names.BACKUP_PASSWORD_GUIDE} if it says so",
             reduced_severity=Severity.WARNING,
         )
 

@@ -10,7 +10,7 @@ from charts_py.contract.accessors import integer, mapping, text, value_at
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule
-from charts_py.resources.postgresql.postgresql import replicas_after_zone_loss
+from charts_py.contract.zone_loss import replicas_after_zone_loss
 from charts_py.review.model import POSTGRESQL, ObjectReview, Risk
 from charts_py.review.postgresql import MajorChange, archive_of, is_rebuilt, major_change
 from charts_py.review.rule_registry import on_apply
