@@ -28,6 +28,7 @@ from charts_py.resources.argocd.layers import (
     with_handovers,
 )
 from charts_py.resources.argocd.patches import refuse_unknown_layers
+from charts_py.synth.archive_move import refuse_unordered_archive_move
 from charts_py.synth.committed import Committed, forgotten_text
 from charts_py.synth.delete_hooks import refuse_delete_hooks
 from charts_py.synth.disabled_accounts import with_disabled_accounts
@@ -148,8 +149,14 @@ def build_tree(
     layers = _with_hooks_and_handovers(fleet, layers, committed, removals)
     layers = overrides.with_pinned_content(layers)
     for region in regions:
-        built = written[region.path]
-        written[region.path] = with_pinned_namespaces(session.root, region, built, layers, committed.replaced)
+        written[region.path] = with_pinned_namespaces(
+            session.root,
+            region,
+            written[region.path],
+            argocd=by_name[region.environment].argocd,
+            layers=layers,
+            committed=committed,
+        )
     fleet = replace(fleet, builds=written)
     objects = {path: build.manifests for path, build in written.items()}
     overrides.warnings.update(missing_access_warnings(session.root, layers, objects))
@@ -209,6 +216,8 @@ def _refuse_unsafe_removals(fleet: _BuiltFleet, layers: Sequence[RegionLayer], c
             if region.synced_by_argocd:
                 refuse_stranded_objects(region, fleet.builds[region.path].objects, version)
         refuse_delete_hooks(layers, version)
+        for environment in fleet.environments:
+            refuse_unordered_archive_move(environment, version)
 
 
 def _with_hooks_and_handovers(

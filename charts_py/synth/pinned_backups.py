@@ -1,8 +1,8 @@
-"""Keep a namespace in the Schedules while an override runs a commit that has volumes in it."""
+"""Keep a namespace in the Schedules while an override leaves a region at a commit with volumes in it."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -10,9 +10,13 @@ from typing import TYPE_CHECKING
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.repository import GENERATED
+from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.output.canonical import to_yaml
+from charts_py.resources.argocd.deployed import Deployed
 from charts_py.resources.argocd.layers import RegionLayer
+from charts_py.resources.argocd.overrides import held_regions
 from charts_py.resources.backup import team_namespaces
+from charts_py.synth.committed import Committed
 from charts_py.synth.generated_version import Version, read_commit
 
 if TYPE_CHECKING:
@@ -20,11 +24,18 @@ if TYPE_CHECKING:
 
 
 def with_pinned_namespaces(
-    root: Path, region: Region, built: BuildResult, layers: Sequence[RegionLayer], replaced: Sequence[Version]
+    root: Path,
+    region: Region,
+    built: BuildResult,
+    *,
+    argocd: ArgoCd,
+    layers: Sequence[RegionLayer],
+    committed: Committed,
 ) -> BuildResult:
-    """`layers` have their pinned content. `replaced` are the versions that this run replaces."""
+    """`layers` are those of the whole fleet, with their pinned content."""
     pinned = [each for each in layers if each.region.path == region.path and each.override]
-    if not pinned:
+    held = list(_held_layers(region, argocd, layers))
+    if not pinned and not held:
         return built
     schedules = {
         path: objects[0]
@@ -34,8 +45,14 @@ def with_pinned_namespaces(
     if not schedules:
         return built
 
+    paths = [f"{GENERATED}/{region.path}/{path}" for path in schedules]
+    previous = team_namespaces.scheduled([each for old in committed.replaced for each in _read(old, paths)])
+
+    # Git does not show which commit a held layer runs, but its AppProject keeps each namespace it has had.
+    namespaces = {name for name in previous if any(_may_use(each, name, committed.deployed) for each in held)}
+
     # The current objects can exclude a volume or a namespace that the pinned ones use.
-    running, namespaces = list(built.manifests), set()
+    running = list(built.manifests)
     for layer in pinned:
         if layer.override and layer.pinned and layer.pinned.objects:
             running += _read(
@@ -43,10 +60,9 @@ def with_pinned_namespaces(
             )
             continue
         # A shallow clone lacks the commit. The run that added the override has recorded its namespaces.
-        paths = [f"{GENERATED}/{region.path}/{path}" for path in schedules]
-        for version in replaced:
-            namespaces |= team_namespaces.scheduled(_read(version, paths))
+        namespaces |= previous
     namespaces |= team_namespaces.with_volumes(region, running)
+    namespaces -= team_namespaces.excluded_by_label(running)
 
     files, objects = dict(built.files), dict(built.objects)
     for path, schedule in schedules.items():
@@ -54,6 +70,29 @@ def with_pinned_namespaces(
         header = files[path].partition(b"\n")[0].decode().removeprefix("# ")
         files[path], objects[path] = to_yaml(extended, header), (extended,)
     return replace(built, files=files, objects=objects)
+
+
+def _held_layers(region: Region, argocd: ArgoCd, layers: Sequence[RegionLayer]) -> Iterator[RegionLayer]:
+    """Yield the layers that keep their commit in this region, because an earlier wave has an override."""
+    for name, settings in argocd.layers.items():
+        if not settings.overrides:
+            continue
+        by_region = {
+            each.region.name: each
+            for each in layers
+            if each.name == name and each.region.environment == region.environment
+        }
+        if region.name in held_regions(argocd, name, list(by_region)):
+            yield by_region[region.name]
+
+
+def _may_use(layer: RegionLayer, namespace: str, deployed: Deployed) -> bool:
+    application = deployed.applications.get(layer.directory)
+    if application is None:
+        return False
+    grants = deployed.projects.get((application.instance, application.project))
+    # The user's own AppProject is not generated, so its namespaces are unknown.
+    return grants is None or (application.destination, namespace) in grants.namespaces
 
 
 def _read(version: Version, paths: Sequence[str]) -> list[Manifest]:

@@ -150,7 +150,8 @@ def test_volumes_of_charts_and_manifests_are_scheduled_until_their_pods_exclude_
 def test_patch_of_the_schedules_can_leave_a_namespace_out(fleet):
     patch = {"spec": {"template": {"excludedNamespaces": ["blog"]}}}
     patches = {f"Schedule/{name}": json.loads(json.dumps(patch)) for name in names.BACKUP_SCHEDULES}
-    edit(fleet, regions=[{"name": "one", "patches": patches}])
+    checks = {"rules": {"backup-skips-volume": "warning"}}
+    edit(fleet, regions=[{"name": "one", "patches": patches, "checks": checks}])
     fleet.set_directory("teams", namespace("blog"), claim("blog"), namespace("shop"), claim("shop"))
     fleet.commit()
     assert scheduled(fleet) == {"shop"}
@@ -164,8 +165,7 @@ def test_volume_of_a_pinned_commit_stays_scheduled_even_in_a_shallow_clone(fleet
     fleet.commit()
     assert scheduled(fleet) == set()
 
-    argocd = fleet.read("fleet/lab.yaml")["argocd"]
-    edit(fleet, argocd=argocd | {"layers": {"app/shop": {"overrides": {"one": with_volume}}}})
+    override(fleet, "app/shop", one=with_volume)
     fleet.commit()
     assert scheduled(fleet) == {"shop"}
 
@@ -173,6 +173,62 @@ def test_volume_of_a_pinned_commit_stays_scheduled_even_in_a_shallow_clone(fleet
     clone = TeamFleet(root=fleet.root.parent / "clone")
     assert novacron(clone, "synth").returncode == 0
     assert scheduled(clone) == {"shop"}
+
+
+def override(fleet, layer, **commits):
+    argocd = fleet.read("fleet/lab.yaml")["argocd"]
+    edit(fleet, argocd=argocd | {"layers": {layer: {"overrides": commits}} if commits else {}})
+
+
+@pytest.mark.slow
+def test_volume_of_a_held_region_stays_scheduled_until_the_hold_ends(fleet):
+    def in_held_region():
+        return team_namespaces.scheduled(generated(fleet, "two/**/Schedule.velero*")) - OWN
+
+    edit(fleet, regions=[{"name": "one"}, {"name": "two"}])
+    fleet.set_directory("blog", namespace("blog"), claim("blog"))
+    fleet.set_directory("shop", namespace("shop"))
+    good = fleet.commit()
+    fleet.set_directory("shop", namespace("shop"), namespace("cart"), claim("cart"))
+    fleet.commit()
+    override(fleet, "app/shop", one=good)
+    fleet.commit()
+
+    fleet.set_directory("blog", namespace("blog"))
+    fleet.set_directory("shop", namespace("shop"))
+    for options in ([], [], ["--forget-removed"], []):
+        fleet.commit(*options)
+        assert in_held_region() == {"cart"}
+
+    override(fleet, "app/shop")
+    fleet.commit()
+    assert in_held_region() == set()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mode", ["hub", "per-cluster"])
+def test_archive_move_is_refused_until_the_source_syncs_before_its_standby(fleet, mode):
+    def regions(rebuilds=0, **source):
+        standby = {"name": "two", "postgresql": {"replicaOf": "one", "rebuilds": rebuilds}}
+        return [standby, {"name": "one", "postgresql": source}]
+
+    edit(fleet, argocd=fleet.read("fleet/lab.yaml")["argocd"] | {"mode": mode})
+    edit(fleet, regions=regions(archiveInRegion=True))
+    before = fleet.commit()
+
+    edit(fleet, regions=regions())
+    result = novacron(fleet, "synth")
+    assert result.returncode != 0
+    assert "its standby two could sync first" in result.stderr
+    assert not git(fleet.root, "status", "--porcelain", "generated")
+
+    edit(fleet, regions=regions(rebuilds=1))
+    assert novacron(fleet, "synth").returncode == 0
+
+    edit(fleet, regions=regions()[::-1])
+    assert (novacron(fleet, "synth").returncode == 0) is (mode == "hub")
+    override(fleet, "core", two=before)
+    fleet.commit()
 
 
 @pytest.mark.slow

@@ -41,21 +41,22 @@ def with_volumes(region: Region, manifests: Sequence[Manifest]) -> set[str]:
     certain = {claim.owner.namespace for claim in declared_claims(manifests) if not claim.is_excluded}
 
     possible: set[str] = set()
-    excluded = {"", names.VELERO_NAMESPACE, names.DRILL_NAMESPACE}
     for manifest in manifests:
         identity = identify(manifest)
-        if identity is None:
-            continue
-        if not has_exclusion_label(manifest):
+        if identity is not None and not has_exclusion_label(manifest):
             possible.update(delegated_namespaces(identity, manifest))
-        elif qualified_kind(identity) == "Namespace":
-            # Velero rejects a backup that lists a namespace with this label.
-            excluded.add(identity.name)
 
     # The Secrets of these namespaces control the cluster, so only a declared volume justifies their upload.
     platform = {region.monitoring.namespace, names.ARGOCD_NAMESPACE, names.ISTIO_NAMESPACE}
     platform.update(chart.namespace for add_on in ADD_ONS for chart in add_on.charts)
+    excluded = {"", names.VELERO_NAMESPACE, names.DRILL_NAMESPACE, *excluded_by_label(manifests)}
     return (certain | (possible - platform)) - excluded
+
+
+def excluded_by_label(manifests: Sequence[Manifest]) -> set[str]:
+    """Return the Namespaces with the exclusion label. Velero rejects a backup that lists one of them."""
+    identities = filter(None, map(identify, filter(has_exclusion_label, manifests)))
+    return {each.name for each in identities if qualified_kind(each) == "Namespace"}
 
 
 def delegated_namespaces(identity: ObjectId, manifest: Manifest) -> Iterator[str]:
