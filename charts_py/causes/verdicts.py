@@ -232,7 +232,14 @@ class Sources:
 
         # A replay lacks the app's patches, so it would mistake them for manual edits.
         needs_replay = verdict.built_in and not is_simple and (self._upgraded or not from_app)
-        if not causes or (needs_replay and self._generator_changed(occurrence)):
+        # NovaCron's constructs also decide which objects an unedited app has, and a replay lacks those.
+        may_be_upgrade = (
+            self._upgraded
+            and from_app
+            and not (verdict.changes or region in fleet.region_edits)
+            and not self._app_edits.all_lines(in_app_directory=True)
+        )
+        if not causes or may_be_upgrade or (needs_replay and self._generator_changed(occurrence)):
             causes.append(self._fallback)
         return causes
 

@@ -6,6 +6,7 @@ import shutil
 import pytest
 import yaml
 
+from tests.fakes.granted_fleet import POSTGRESQL, GrantedFleet
 from tests.fakes.reviewed_change import manifest, workload
 from tests.in_process_cli import novacron, novacron_output
 from tests.repository import Repository, git
@@ -294,3 +295,17 @@ def test_changed_config_map_is_the_cause_of_the_restart_that_its_checksum_trigge
 def test_new_region_is_the_cause_of_its_copies_of_unchanged_manifests(lab):
     lab.change(FLEET, "regions:\n", "regions:\n  - name: two\n")
     assert causes(lab)["Service shop/web"] == [f"{FLEET}:6:5: regions[0]"]
+
+
+@pytest.mark.slow
+def test_upgrade_is_a_possible_cause_of_an_object_that_the_app_stops_generating(tmp_path):
+    fleet = GrantedFleet.with_calls(tmp_path / "fleet", POSTGRESQL)
+    (database,) = fleet.root.glob("generated/lab/one/core/app/shop/Database.*")
+    database.unlink()
+    fleet.write("requirements.txt", "novacron==4.0.0\n")
+    git(fleet.root, "add", "requirements.txt")
+    with fleet.editing() as settings:
+        settings["defaults"]["postgresql"]["archiveInRegion"] = False
+    verdicts = fleet.report(base="HEAD")["verdicts"]
+    (pruned,) = (each for each in verdicts if each["object"].startswith("Database."))
+    assert "NovaCron upgrade" in pruned["causes"]
