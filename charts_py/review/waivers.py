@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from itertools import chain
 
 from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import find_waiver
-from charts_py.review.model import Verdict
+from charts_py.review.model import Risk, Verdict
 
 
 def waive_risks(verdict: Verdict, waiver_lists: Sequence[Sequence[Waiver]], today: datetime.date) -> Verdict:
@@ -26,7 +27,14 @@ def waive_risks(verdict: Verdict, waiver_lists: Sequence[Sequence[Waiver]], toda
         if matches and len(matches) == len(waiver_lists):
             earliest = min(matches, key=lambda match: match.expires)
             risk = risk.waived(earliest.expires, earliest.reason)
+        elif expired := _expired(chain.from_iterable(waiver_lists), risk, verdict, today):
+            risk = replace(risk, consequence=f"{risk.consequence} (its waiver expired on {expired.expires})")
         risks.append(risk)
 
     risks.sort(key=lambda risk: -risk.severity)
     return replace(verdict, risks=tuple(risks))
+
+
+def _expired(waivers: Iterable[Waiver], risk: Risk, verdict: Verdict, today: datetime.date) -> Waiver | None:
+    matching = (each for each in waivers if each.matches(risk.rule.id, str(verdict.object)))
+    return next((each for each in matching if each.is_expired(today)), None)
