@@ -203,7 +203,10 @@ def test_removed_team_is_disabled_without_argocd_until_it_is_forgotten(applied):
     assert redis_targets(applied) == [(None, True)]
     shutil.rmtree(applied.root / "fleet/app")
     applied.commit("--forget-removed")
-    assert "reference-broken" not in str(applied.report())
+    report = applied.report()
+    assert "reference-broken" not in str(report)
+    (revoked,) = (each["consequence"] for each in report["risks"] if each["rule"] == "access-revoked")
+    assert revoked.endswith("/postgresql.shop.app, ExternalSecret/novacron/redis.shop.app")
     for _ in range(2):
         assert (roles(applied), redis_targets(applied)) == ({"app/shop": DISABLED}, DISABLED_USER)
         applied.commit()

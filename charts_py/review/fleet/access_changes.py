@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from enum import Enum
@@ -10,17 +11,23 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from charts_py.contract import names
+from charts_py.contract.accessors import value_at
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import join_truncated
+from charts_py.contract.repository import GENERATED
 from charts_py.contract.risks import RiskRule
 from charts_py.generated_files import access_grants
 from charts_py.generated_files.access_grants import Grant, Owner, State
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile
+from charts_py.inputs.documents import parse_objects
 from charts_py.inputs.git import git_paths, read_at_commit
 from charts_py.review.model import ManifestLookup, Risk
 
 _MAX_REGIONS: Final = 3
+_ACCOUNT_FILE: Final = re.compile(
+    rf"{GENERATED}/([^/]+/[^/]+)/({names.APP_PART}/[^/]+)/(?:DatabaseRole|ExternalSecret)\.[^/]+\.yaml"
+)
 _REVOKE: Final = (
     "to revoke one now, add its name to patches in the fleet file, with the value {$patch: delete}"
 )
@@ -48,6 +55,11 @@ class _Outcome(Enum):
         "this access of {layer} is revoked when core syncs, and a rollback of {layer} does not restore it",
         "make sure that no region runs a release that should still have it",
     )
+    DISABLED = Risk(
+        RiskRule.ACCESS_REVOKED,
+        "these accounts of {layer} lose their logins when you apply the manifests",
+        "make sure that no workload still needs them",
+    )
     MISSING = Risk(RiskRule.ACCESS_MISSING, access_grants.MISSING_ACCESS, access_grants.RESTORE_ADVICE)
 
 
@@ -71,6 +83,7 @@ def access_risks(
     changes = [
         *_newly_kept(in_git.files),
         *_revocations(destinations, in_git, synced),
+        *_disabled_without_argocd(destinations, in_git.files),
         *_missing_for_overrides(root, destinations, synced.lookup),
     ]
     by_environment = group_by(changes, lambda change: change.owner.environment)
@@ -104,6 +117,28 @@ def _revocations(destinations: Destinations, in_git: Manifests, synced: Manifest
         for grant in _difference(git_files.get(owner, ())).removed | applied.added:
             if grant in actual(owner.region) and grant not in desired(owner.region):
                 yield _Change(_Outcome.DELAYED, owner, grant)
+
+
+def _disabled_without_argocd(destinations: Destinations, files: Sequence[ChangedFile]) -> Iterator[_Change]:
+    """Nothing prunes these accounts, so their manifests stay in a disabled form."""
+    for file in files:
+        chart = _ACCOUNT_FILE.fullmatch(file.path)
+        if not (chart and file.old and file.new) or destinations.after.deployed.application_of(file.path):
+            continue
+        for grant in _logins(file.old) - _logins(file.new):
+            yield _Change(_Outcome.DISABLED, Owner(chart[1], chart[2]), grant)
+
+
+def _logins(content: bytes) -> set[Grant]:
+    # Imported here, because most changes have no account.
+    from charts_py.resources.credentials import redis
+
+    enabled = []
+    for manifest in (parse_objects(content) or {}).values():
+        is_role = manifest["kind"] == "DatabaseRole" and value_at(manifest, "spec", "login")
+        if is_role or (redis.is_user(manifest) and redis.is_enabled(manifest)):
+            enabled.append(access_grants.grant_of(manifest))
+    return set(filter(None, enabled))
 
 
 def _missing_for_overrides(
