@@ -71,7 +71,8 @@ def decide(situation: Situation) -> Plan:
         return Plan(
             "fail",
             f"it is not restored, because its archive is only in {bucket_key(region)}, which is unavailable "
-            "or has no Velero backups; see docs/guides/postgresql.md#survive-the-loss-of-the-bucket",
+            f"or has no Velero backups. If that bucket still has the archive, follow {GUIDE}. Otherwise, see "
+            "docs/guides/postgresql.md#survive-the-loss-of-the-bucket",
         )
     if archive.bootstrap_source(region) is None:
         return Plan("fail", f"the fleet file creates it empty; {_INCREASE}")
