@@ -98,6 +98,11 @@ class RiskRule(Enum):
         "An autoscaler's maximum, a quota or a node pool's limit is lowered.",
     )
     CONFIG_UNPARSABLE = "config-unparsable", WARNING, "A YAML or JSON file in a ConfigMap no longer parses."
+    COMMIT_DURABILITY_CHANGED = (
+        "commit-durability-changed",
+        DANGER,
+        "PostgreSQL starts to confirm commits that no replica has. If it stops doing so, this is a warning.",
+    )
     CONNECTION_BLOCKED = (
         "connection-blocked",
         DANGER,
@@ -291,6 +296,11 @@ class RiskRule(Enum):
         "region that is one release behind.",
     )
     REPLICAS_RESET = "replicas-reset", DANGER, "A workload loses `spec.replicas`, and drops to one pod."
+    RELEASE_CHECKS_CHANGED = (
+        "release-checks-changed",
+        WARNING,
+        "The checks of a canary or blue-green release start or stop requiring their metrics.",
+    )
     REVIEW_SETTINGS_CHANGED = (
         "review-settings-changed",
         WARNING,

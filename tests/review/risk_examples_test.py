@@ -109,6 +109,16 @@ def join_the_mesh(_):
     return ratings({"lab/one/core": [old]}, {"lab/one/core": [new]})
 
 
+def restrict_the_redis_users(_):
+    def redis(rules):
+        spec = {"sidecars": [{"name": "users", "command": [f"acl setuser shop_app {rules}"]}]}
+        return {
+            "lab/one/core": [manifest("RedisCluster.redis.redis.opstreelabs.in", "redis", {"spec": spec})]
+        }
+
+    return ratings(redis("+@all"), redis("+@string -client|tracking"))
+
+
 def serve_the_host_of_another_team(root):
     fleet = SmallFleet.create(root, payments=[ingress(namespace="payments")])
     fleet.set_objects(shop=[ingress()])
@@ -119,6 +129,7 @@ FLEET_EXAMPLES = {
     "access-kept": lambda root: risks(remove_access(root).report()),
     "access-missing": lambda root: risks(roll_back_without_access(root).report()),
     "access-revoked": lambda root: risks(forget_access(root).report()),
+    "access-revoked.redis": restrict_the_redis_users,
     "application-changed": move_to_another_layer,
     "data-deleted": read_api_tokens_from_a_store,
     "image-not-promoted": release_to_production_first,

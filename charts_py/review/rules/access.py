@@ -247,10 +247,16 @@ def database_authentication_weakened(review: ObjectReview) -> Iterator[Risk]:
 
 
 @on_apply
-def redis_users_restricted(review: ObjectReview) -> Iterator[Risk]:
+def redis_user_commands_changed(review: ObjectReview) -> Iterator[Risk]:
     if not (review.built_in and review.is_a(REDIS)):
         return
     old, new = map(str, review.old_and_new("spec.sidecars"))
+    if "+@all" in new and "-client|tracking" in old:
+        yield Risk(
+            RiskRule.ACCESS_CONTROL_WEAKENED,
+            "each team's Redis user can list the other teams' keys and channels, as in NovaCron 3.7",
+            "make sure that those names contain no secrets, such as session IDs",
+        )
     if "+@all" in old and "-client|tracking" in new:
         yield Risk(
             RiskRule.ACCESS_REVOKED,
@@ -273,6 +279,13 @@ def api_tokens_follow_an_empty_entry(review: ObjectReview) -> Iterator[Risk]:
             RiskRule.ACCESS_REVOKED,
             "if the entry in the secret store is empty or deleted, all API tokens stop working",
             "make sure that the entry has every token that you need",
+        )
+    elif old == "Merge" and new in (None, "Retain"):
+        yield Risk(
+            RiskRule.ACCESS_CONTROL_WEAKENED,
+            "the last API token stays valid if you remove it from the secret store, or delete its entry",
+            "to revoke the last token, replace it with a new one",
+            reduced_severity=Severity.WARNING,
         )
 
 

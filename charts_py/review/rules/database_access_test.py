@@ -26,7 +26,7 @@ def test_redis_is_reported_as_open_only_when_it_loses_its_password(old, new, is_
     assert any("without a password" in risk.consequence for risk in reported) is is_risky
 
 
-def test_upgrade_from_3_7_names_the_redis_commands_and_api_tokens_that_it_revokes():
+def test_upgrade_from_3_7_names_the_redis_commands_and_api_tokens_that_it_or_its_rollback_changes():
     region = lab(redis=Redis(users=True), secrets=Secrets(store="company"))
     new = [*redis_resources.manifests(region), *external_secrets.manifests(region)]
     old = copy.deepcopy(new)
@@ -39,6 +39,13 @@ def test_upgrade_from_3_7_names_the_redis_commands_and_api_tokens_that_it_revoke
     reported = risks({"lab/one/core": old}, {"lab/one/core": new})
     revoked = [risk.consequence for risk in reported if risk.rule is RiskRule.ACCESS_REVOKED]
     assert sorted(("SCAN" in each, "API tokens" in each) for each in revoked) == [
+        (False, True),
+        (True, False),
+    ]
+
+    rollback = risks({"lab/one/core": new}, {"lab/one/core": old})
+    weakened = [risk.consequence for risk in rollback if risk.rule is RiskRule.ACCESS_CONTROL_WEAKENED]
+    assert sorted(("other teams' keys" in each, "last API token" in each) for each in weakened) == [
         (False, True),
         (True, False),
     ]

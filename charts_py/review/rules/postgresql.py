@@ -1,4 +1,4 @@
-"""Risks of changing the size or the major version of a CloudNativePG Cluster."""
+"""Risks of changing the size, the durability or the major version of a CloudNativePG Cluster."""
 
 from __future__ import annotations
 
@@ -9,7 +9,8 @@ from typing import Final
 from charts_py.contract.accessors import integer, mapping, text, value_at
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.risks import RiskRule
+from charts_py.contract.program.wording import pluralize
+from charts_py.contract.risks import RiskRule, Severity
 from charts_py.contract.zone_loss import replicas_after_zone_loss
 from charts_py.review.model import POSTGRESQL, ObjectReview, Risk
 from charts_py.review.postgresql import MajorChange, archive_of, is_rebuilt, major_change
@@ -39,13 +40,39 @@ def postgresql_resized(review: ObjectReview) -> Iterator[Risk]:
         yield Risk(RiskRule.ZONE_LOSS_BLOCKS_WRITES, consequence, fix)
 
 
+@on_apply
+def postgresql_durability_changed(review: ObjectReview) -> Iterator[Risk]:
+    if not (review.is_a(POSTGRESQL) and review.updated):
+        return
+
+    old, new = _required_replicas(review.old), _required_replicas(review.new)
+    if old and not new:
+        yield Risk(
+            RiskRule.COMMIT_DURABILITY_CHANGED,
+            "PostgreSQL can confirm a commit that no replica has, so the loss of one disk can lose it",
+            "keep synchronous replication with dataDurability: required",
+        )
+    elif new and not old:
+        yield Risk(
+            RiskRule.COMMIT_DURABILITY_CHANGED,
+            f"writes wait unless {pluralize(new, 'replica')} can confirm them",
+            "make sure that all instances are ready before you merge",
+            reduced_severity=Severity.WARNING,
+        )
+
+
 def _instances(cluster: Manifest | None) -> int:
     return integer(cluster, "spec", "instances", default=1)
 
 
-def _zone_loss_blocks_writes(cluster: Manifest | None) -> bool:
+def _required_replicas(cluster: Manifest | None) -> int:
+    """Return the number of replicas without which no commit is confirmed."""
     settings = mapping(cluster, "spec", "postgresql", "synchronous")
-    needed = 0 if settings.get("dataDurability") == "preferred" else integer(settings, "number", default=0)
+    return 0 if settings.get("dataDurability") == "preferred" else integer(settings, "number", default=0)
+
+
+def _zone_loss_blocks_writes(cluster: Manifest | None) -> bool:
+    needed = _required_replicas(cluster)
     return needed > 0 and replicas_after_zone_loss(_instances(cluster)) < needed
 
 

@@ -98,5 +98,6 @@ def test_upgrade_from_3_7_on_a_cloud_names_its_consequences_and_is_not_refused(r
     cluster["spec"]["storage"]["storageClass"] = names.POSTGRESQL_STORAGE_CLASS
 
     change = {"lab/one/core": [old_cluster]}, {"lab/one/core": [cluster]}
-    assert ratings(*change) == {expected, "warning setting-not-applied"}
+    assert ratings(*change) == {expected, "warning setting-not-applied", "warning commit-durability-changed"}
+    assert "danger commit-durability-changed" in ratings(*reversed(change))
     assert verdicts(*change)[0].effect is not Effect.REFUSED

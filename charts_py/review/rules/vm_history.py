@@ -56,10 +56,11 @@ def vm_history_shortened(review: ObjectReview, cluster: ClusterChange) -> Iterat
     is_same_file = old.config_map == new.config_map
     cause = new.config_map if is_same_file and old.history != new.history else _STORE
     if review.object == cause and (losses := _losses(old, new)):
+        is_default = number(new.history, _DAILY) is None
         yield Risk(
             RiskRule.DATA_DELETED,
             f"the replica store deletes older VM recovery points, which no backup has: {'; '.join(losses)}",
-            f"keep the values of store.history, and set {_DAILY} explicitly",
+            "keep the values of store.history" + (f", and set {_DAILY} explicitly" if is_default else ""),
         )
 
 
