@@ -37,6 +37,9 @@ FOR_VOLUME_BACKUPS = (
 )
 """The names of the objects that 3.7 and 4.0 add to a region with backups."""
 
+FOR_DATABASE_VOLUMES = ("StorageClass.storage.k8s.io novacron-postgresql",)
+"""The object that 4.0 adds to a cloud region with PostgreSQL."""
+
 FOR_SIDECARS = ("novacron-api-internal", "novacron-consensus-internal")
 """The names of the VirtualServices that 3.7 adds to a region with a mesh."""
 
@@ -83,7 +86,8 @@ class Upgrade:
                 continue
             is_policy = re.search(r"AdmissionPolicy.*-argocd(\.\d+)?$", verdict["object"])
             is_for_argocd = is_policy or verdict["object"] in OPTIONAL
-            is_expected = is_for_argocd or verdict["object"].endswith(FOR_VOLUME_BACKUPS + FOR_SIDECARS)
+            added = FOR_VOLUME_BACKUPS + FOR_DATABASE_VOLUMES + FOR_SIDECARS
+            is_expected = is_for_argocd or verdict["object"].endswith(added)
             if not (is_expected and verdict["effect"] == "created"):
                 effects.add(verdict["effect"])
         return effects
@@ -163,11 +167,20 @@ def is_for_coverage_check(old, new):
     return bool(gained)
 
 
+def is_for_zone_check(old, new):
+    """Return whether the operator's role gains only the permission that the upgrade notes announce."""
+    nodes = {"apiGroups": [""], "resources": ["nodes"], "verbs": ["list", "watch"]}
+    others = [rule for rule in new.get("rules", ()) if rule != nodes]
+    return new["metadata"]["name"] == "novacron-operator" and new.get("rules") != others == old.get("rules")
+
+
 def without_announced_grants(project):
     """Remove the entries that let the core project sync the new objects, as the upgrade notes say."""
     spec = dict(project["spec"])
     cluster, namespaced = "clusterResourceWhitelist", "namespaceResourceWhitelist"
     spec[cluster] = [each for each in spec[cluster] if each.get("name") not in FOR_VOLUME_BACKUPS]
+    storage_class = {"group": "storage.k8s.io", "kind": "StorageClass", "name": "novacron-postgresql"}
+    spec[cluster] = [each for each in spec[cluster] if each != storage_class]
     kinds = [
         {"group": "", "kind": "ConfigMap"},
         *({"group": "networking.istio.io", "kind": kind} for kind in ("VirtualService", "EnvoyFilter")),
@@ -191,7 +204,9 @@ def assert_no_unreported_access(upgrade):
             and identity.name in (*FOR_NEW_IMAGES, "novacron-operator")
             and manifest | {"metadata": None} != old | {"metadata": None}
         )
-        if "Role" in identity.kind and (is_for_new_images or is_for_coverage_check(old, manifest)):
+        if "Role" in identity.kind and (
+            is_for_new_images or is_for_coverage_check(old, manifest) or is_for_zone_check(old, manifest)
+        ):
             verdicts = [each for each in upgrade.verdicts if each["object"] == str(identity)]
             assert "more-rights" in [risk["rule"] for each in verdicts for risk in each["risks"]], identity
         elif identity.kind in ACCESS_KINDS and manifest | {"metadata": None} != old | {"metadata": None}:
