@@ -41,8 +41,9 @@ def test_upgrade_keeps_the_archive_of_an_upgraded_postgresql(upgrade):
     before = only_object(upgrade.before, "Cluster", "novacron-postgresql")["spec"]
     after = only_object(upgrade.after, "Cluster", "novacron-postgresql")["spec"]
     assert "novacron-postgresql-0-pg18" in json.dumps(before["plugins"])
-    for field in ("imageName", "plugins", "storage"):
+    for field in ("imageName", "plugins"):
         assert after[field] == before[field]
+    assert after["storage"] == before["storage"] | {"storageClass": "novacron-postgresql"}
 
 
 @pytest.mark.parametrize(

@@ -84,10 +84,11 @@ def test_upgrade_deletes_nothing_restarts_only_the_runtime_and_hides_no_access(u
     assert_no_unreported_access(upgrade)
 
 
-def test_upgrade_changes_no_object_of_redis_or_its_user(upgrade):
+def test_upgrade_changes_only_the_servers_of_redis_and_no_object_of_its_user(upgrade):
     kinds = {key.kind for path, key in objects(upgrade.before) if "redis" in path}
     assert kinds >= {"RedisCluster", "Password", "ExternalSecret", "NetworkPolicy"}
-    assert not [path for path in changed_paths(upgrade.before, upgrade.after) if "redis" in path]
+    (changed,) = (path for path in changed_paths(upgrade.before, upgrade.after) if "redis" in path)
+    assert "/RedisCluster." in changed  # Its sidecar restricts the users' commands.
 
 
 def test_upgrade_exposes_the_same_hosts_and_paths_of_the_api(upgrade):
@@ -143,7 +144,8 @@ def test_status_lists_the_overrides_in_the_released_applications(merged, release
         application["status"] = {"sync": sync, "health": {"status": "Healthy"}}
 
     hub = SimpleNamespace(applications=live.values, get=lambda _: AccessDenied(reason="permission denied"))
-    kubectl = SimpleNamespace(context="hub", server=lambda: "https://hub.example.com")
+    # The program `false` stands for a kubectl that reaches no region.
+    kubectl = SimpleNamespace(program="false", context="hub", server=lambda: "https://hub.example.com")
     monkeypatch.setattr(status.contexts, "for_hub", lambda *_: kubectl)
     for module in (status, override_hub):
         monkeypatch.setattr(module, "open_hub", lambda *_: nullcontext(hub))
