@@ -155,7 +155,7 @@ def test_release_refuses_an_old_region_digest_unless_the_region_pins_its_version
 @pytest.mark.parametrize(
     ("argv", "message"),
     [
-        (("latest",), "latest is not a valid version; expected three numbers, such as 3.7.0"),
+        (("latest",), "latest is not a valid version; expected three numbers, such as 4.0.0"),
         (("3.8.0", "--digest", f"web={DIGEST}"), f"unknown image web; allowed: {', '.join(IMAGES)}"),
         (("3.8.0", "--digest", "api=3.8.0"), "expected IMAGE=sha256:DIGITS with 64"),
         (("3.8.0", "--environment", "prod"), "--environment prod: unknown environment; available: lab, shop"),
