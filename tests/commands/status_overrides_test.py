@@ -45,7 +45,8 @@ class Lab:
         hub = SimpleNamespace(
             applications=self.live.values, get=lambda _: AccessDenied(reason="permission denied")
         )
-        kubectl = SimpleNamespace(context="hub", server=lambda: "https://hub.example.com")
+        # The program `false` stands for a kubectl that reaches no region.
+        kubectl = SimpleNamespace(program="false", context="hub", server=lambda: "https://hub.example.com")
         monkeypatch.setattr(status.contexts, "for_hub", lambda *_: kubectl)
         for module in (status, override_hub):
             monkeypatch.setattr(module, "open_hub", lambda *_: nullcontext(hub))

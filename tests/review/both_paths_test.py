@@ -96,6 +96,7 @@ class Case(NamedTuple):
 
 URL = {"url": "http://hooks.shop.svc"}
 ISSUER = "https://id.example.com"
+PRIVILEGED = {"security": {"privileged": True}}
 CONFLICT = {"privileged": True, "allowPrivilegeEscalation": False}
 CASES = {
     "misspelled value": Case({}, {"logLevl": "debug"}, "warning value-unused logLevl"),
@@ -116,7 +117,7 @@ CASES = {
     "updated address": Case(URL, {"port": 81, "url": "http://hooks:81"}, "warning route-removed 80"),
     "route backend": Case({"backend": "hooks"}, {"service": "events"}, "danger reference-broken HTTPRoute"),
     "list key": Case({}, {"groups": ["a", "a"]}, "danger object-refused spec.groups"),
-    "conflict": Case({}, {"security": CONFLICT}, "danger object-refused allowPrivilegeEscalation"),
+    "conflict": Case(PRIVILEGED, {"security": CONFLICT}, "danger object-refused allowPrivilegeEscalation"),
 }
 # Synth does not know the previous values, so it repeats old faults and cannot judge an edit.
 IN_FLEET = {

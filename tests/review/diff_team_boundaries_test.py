@@ -28,6 +28,7 @@ defaults:
   serviceMesh: {{enabled: true}}
   monitoring: {{prometheus: true, namespace: metrics}}
   existing: {{Namespace delivery: the platform team}}
+  consensus: {{rights: [{{name: default, namespace: shop, prefix: shop/, may: write}}]}}
   postgresql: {{}}
   redis: {{users: true}}
   traces: {{}}

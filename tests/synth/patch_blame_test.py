@@ -31,6 +31,13 @@ Deployment/novacron-api:
           - name: novacron-api
             resources: {requests: {cpu: 1}}"""
 
+TOO_LITTLE_MEMORY = """\
+StatefulSet/novacron-consensus:
+  spec: {template: {spec: {containers: [{name: consensus, resources: &small {
+    requests: {memory: 64Mi}, limits: {memory: 64Mi}}}]}}}
+DaemonSet/novacron-dwcp-network:
+  spec: {template: {spec: {containers: [{name: dwcp-network, resources: *small}]}}}"""
+
 APP = """\
 import cdk8s
 from charts_py import RegionApp
@@ -94,10 +101,8 @@ def test_patch_of_an_app_object_is_blamed_only_for_its_own_mistake(
 
 @pytest.mark.slow
 def test_summary_of_several_warnings_names_their_patch(tmp_path):
-    patch = "Deployment/novacron-api: {spec: {revisionHistoryLimit: -1, progressDeadlineSeconds: -1}}"
-    assert re.search(
-        r"\d findings: .* Check the patch at fleet/lab.yaml:7\. ", synth(tmp_path, patch, code=0)
-    )
+    output = synth(tmp_path, TOO_LITTLE_MEMORY, code=0)
+    assert re.search(r"2 findings: .* Check the patch at fleet/lab.yaml:9\. ", output), output
 
 
 @pytest.mark.slow

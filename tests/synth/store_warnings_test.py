@@ -10,7 +10,10 @@ from tests.repository import Repository
 FULL_COPIES = "retains 1440 full copies"
 HOSTS = "hosts: [{name: kvm-1.example}]"
 DAY = "history: {minAgeHours: 24}"
-CLAIM = "{metadata: {name: data}, spec: {storageClassName: xfs, resources: {requests: {storage: 1Ti}}}}"
+CLAIM = (
+    "{metadata: {name: data}, "
+    "spec: {accessModes: [ReadWriteOnce], storageClassName: xfs, resources: {requests: {storage: 1Ti}}}}"
+)
 
 
 @pytest.mark.slow

@@ -23,8 +23,10 @@ def test_upgrade_deletes_nothing_restarts_only_the_runtime_and_hides_no_access(u
 def test_upgrade_keeps_the_image_and_the_archive_of_postgresql(upgrade):
     before, after = objects(upgrade.before), objects(upgrade.after)
     (cluster,) = (key for key in before if key[1].kind == "Cluster" and key[1].namespace == "novacron")
-    for field in ("imageName", "plugins", "storage"):
+    for field in ("imageName", "plugins"):
         assert after[cluster]["spec"][field] == before[cluster]["spec"][field]
+    storage = before[cluster]["spec"]["storage"] | {"storageClass": "novacron-postgresql"}
+    assert after[cluster]["spec"]["storage"] == storage
 
 
 def test_init_adds_the_lock_and_recognizes_the_old_workflow(upgrade):
