@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import time
+from base64 import b64encode
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -13,7 +14,9 @@ from typing import Any
 
 import pytest
 
+from charts_py.contract.names import VELERO_PASSWORD_KEY
 from charts_py.contract.repository import TOOLS
+from charts_py.doctor import backup_password
 from charts_py.resources.prerequisites.network_policy_probe import CLIENT, NAMESPACE, OPTION, RESOLVER, SERVER
 from charts_py.resources.prerequisites.prerequisites import CILIUM_PATH, REGIONS_PATH, VERSION_PATH
 from tests.repository import ROOT, Repository
@@ -84,6 +87,8 @@ class FakeCluster(ThreadingHTTPServer):
         for fragment, error in self.failures.items():
             if fragment in path:
                 return failure(*error)
+        if object_path == backup_password.PATH:
+            return 200, {"kind": "Secret", "data": {VELERO_PASSWORD_KEY: b64encode(b"our own").decode()}}
         ready = {"status": {"conditions": [{"type": "Ready", "status": "True"}]}}
         if "/namespaces/novacron/novacronregions" in path:
             environment, name = self.region.split("/")
@@ -174,6 +179,7 @@ def test_each_missing_prerequisite_is_reported_with_its_owner_and_advice(
     assert [name for name, each in failed.items() if not each["known"]] == [
         "Secret istio-system/novacron-api-public-tls",
         "generated manifests",
+        "backup password",
         "network policies",
     ]
 

@@ -27,8 +27,8 @@ pytestmark = [
 
 SETTINGS = """
 defaults:
-  pods: {tolerations: [{effect: NoSchedule}]}
   patches:
+    Deployment/novacron-api: {spec: {template: {spec: {tolerations: [{effect: NoSchedule}]}}}}
     Service/novacron-api: {spec: {externalTrafficPolicy: Local}}
     Deployment/novacron-operator: {spec: {strategy: {type: Recreate, rollingUpdate: {maxSurge: 1}}}}
 """
@@ -66,6 +66,13 @@ kind: PersistentVolumeClaim
 metadata: {name: claim, namespace: tools}
 spec: {resources: {requests: {storage: 1Gi}}}
 """
+REFUSALS = {
+    "CronJob.batch tools/nightly": "expected exactly 5 fields, found 6",
+    "PersistentVolumeClaim tools/claim": "at least 1 access mode is required",
+    "Service novacron/novacron-api": "may only be set for externally-accessible services",
+    "Deployment.apps novacron/novacron-api": "operator must be Exists when `key` is empty",
+    "Deployment.apps novacron-system/novacron-operator": "may not be specified when strategy `type`",
+}
 
 
 @pytest.fixture(scope="module")
@@ -99,7 +106,10 @@ def test_objects_that_the_api_server_rejects_are_reported_with_their_source(
     tmp_path: Path, cluster: ControlPlane
 ):
     repository = Repository.copy(tmp_path, with_generated=False, only="example")
-    repository.change("fleet/example.yaml", "\nregions:\n", f"{SETTINGS}\nregions:\n")
+    # Synth finds these faults too, so only a waiver lets them reach the API server.
+    waiver = {"rule": "field-invalid", "reason": "for the dry run", "expires": "2999-01-01"}
+    waivers = json.dumps([waiver | {"object": object_id} for object_id in REFUSALS])
+    repository.change("fleet/example.yaml", "\nregions:\n", f"{SETTINGS}waivers: {waivers}\nregions:\n")
     directory = tmp_path / "fleet/manifests/example"
     directory.mkdir(parents=True)
     for name, text in {"namespace": NAMESPACE, "job": JOB, "claim": PVC}.items():
@@ -111,13 +121,7 @@ def test_objects_that_the_api_server_rejects_are_reported_with_their_source(
     }
 
     assert result.returncode == exit_codes.CHECK_FAILED
-    for object_id, message in {
-        "CronJob.batch tools/nightly": "expected exactly 5 fields, found 6",
-        "PersistentVolumeClaim tools/claim": "at least 1 access mode is required",
-        "Service novacron/novacron-api": "may only be set for externally-accessible services",
-        "Deployment.apps novacron/novacron-api": "operator must be Exists when `key` is empty",
-        "Deployment.apps novacron-system/novacron-operator": "may not be specified when strategy `type`",
-    }.items():
+    for object_id, message in REFUSALS.items():
         assert message in refused[object_id]["message"]
         assert (tmp_path / refused[object_id]["file"]).is_file()
     pvc = refused["PersistentVolumeClaim tools/claim"]
