@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 from charts_py.contract import names
 from charts_py.contract.access import ports
 from charts_py.contract.clouds import CLOUDS, S3
-from charts_py.contract.labels import NO_BACKUP, RECOVERING
+from charts_py.contract.labels import NO_BACKUP
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region, archives_across_regions, local_archive
 from charts_py.contract.settings.compute import Resources, compute
@@ -182,11 +182,9 @@ def _object_store(region: Region, name: str, secret: str, archive: Archive) -> M
         "retentionPolicy": f"{RETENTION_DAYS}d",
         "instanceSidecarConfiguration": sidecar,
     }
-    annotations = None
     if region.backup.recovering:
         del spec["retentionPolicy"]
-        annotations = {RECOVERING: "true"}
-    return database_object("barmancloud.cnpg.io/v1", "ObjectStore", name, annotations=annotations, spec=spec)
+    return database_object("barmancloud.cnpg.io/v1", "ObjectStore", name, spec=spec)
 
 
 def _scheduled_backup(region: Region, local: Archive) -> Manifest:

@@ -70,11 +70,15 @@ _STANDBY_MOVES: Final = Risk(
 
 def is_for_recovery(review: ObjectReview, version: Manifest | None) -> bool:
     """Return whether `backup.recovering` caused this version of the object."""
-    return review.built_in and value_at(version, "metadata", "annotations", labels.RECOVERING) == "true"
+    return review.built_in and _is_recovering(version)
+
+
+def _is_recovering(manifest: Manifest | None) -> bool:
+    return bool(value_at(manifest, "metadata", "annotations", labels.RECOVERING) == "true")
 
 
 @on_apply
-def backup_location_or_retention_changed(review: ObjectReview) -> Iterator[Risk]:
+def backup_location_or_retention_changed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
     kind = qualified_kind(review.object)
     if review.updated and any(
         old and old != new for old, new in map(review.old_and_new, _ADDRESSES.get(kind, ()))
@@ -84,7 +88,9 @@ def backup_location_or_retention_changed(review: ObjectReview) -> Iterator[Risk]
     if review.updated and kind in _RETENTION:
         old, new = review.old_and_new(_RETENTION[kind])
         has_archive = kind == _OBJECT_STORE or value_at(review.old, "spec", "backup", "barmanObjectStore")
-        if has_archive and _expires_sooner(old, new) and not is_for_recovery(review, review.old):
+        # A recovery suspends the retention. Every release marks it on the storage locations.
+        is_resumed = review.built_in and not old and any(map(_is_recovering, cluster.previous(_LOCATION)))
+        if has_archive and _expires_sooner(old, new) and not is_resumed:
             yield Risk(
                 RiskRule.DATA_DELETED,
                 f"the next backup deletes the base backups and WAL files that a recovery window of {new} "

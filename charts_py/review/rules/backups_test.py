@@ -1,8 +1,9 @@
 import pytest
 
+from charts_py.contract.labels import RECOVERING
 from charts_py.contract.settings.databases import Postgresql
 from charts_py.contract.settings.platform import Backup, Bucket
-from charts_py.resources.backup import password
+from charts_py.resources.backup import locations, password
 from charts_py.resources.postgresql import postgresql
 from tests.fakes.reviewed_change import REGION, manifest, ratings
 from tests.lab import lab
@@ -41,9 +42,16 @@ def test_retention_of_a_first_archive_deletes_nothing():
 def test_end_of_a_recovery_resumes_the_retention_without_a_danger():
     def core(recovering):
         backup = Backup(enabled=True, bucket=Bucket(name="backups", region="one"), recovering=recovering)
-        return {f"{REGION}/core": postgresql.manifests(lab(backup=backup, postgresql=Postgresql()))}
+        region = lab(backup=backup, postgresql=Postgresql())
+        return [*postgresql.manifests(region), *locations.manifests(region)]
 
-    assert ratings(core(True), core(None), "ObjectStore") == CHANGED
+    during, after = core(True), core(None)
+    (store,) = (each for each in during if each["kind"] == "ObjectStore")
+    assert RECOVERING not in str(store)  # 3.7.0 does not mark it, and an upgrade can end its recovery.
+    assert ratings({f"{REGION}/core": during}, {f"{REGION}/core": after}, "ObjectStore") == CHANGED
+
+    unlimited = [store if each["kind"] == "ObjectStore" else each for each in after]
+    assert ratings({f"{REGION}/core": unlimited}, {f"{REGION}/core": after}, "ObjectStore") == DELETED
 
 
 def test_password_policy_warns_only_in_a_region_that_already_has_backups():
