@@ -16,6 +16,8 @@ pytestmark = pytest.mark.slow
 
 HOSTS = "defaults: {store: {hosts: [{name: kvm-1.example}]}, network: {dwcpEndpoint: 'dwcp.example:8888'}}"
 OLD_IMAGE = "images: {dwcpNetwork: {tag: 3.7.0}}"
+XFS = "defaults: {provider: aws, store: {fileSystem: xfs}}"
+XFS_WITHOUT_EFFECT = "defaults: {provider: aws, store: {fileSystem: xfs, volume: {storageClass: gp3}}}"
 LONG = {"minAgeHours": 24, "keepHourly": 48, "keepDaily": 30, "keepWeekly": 52}
 
 
@@ -73,6 +75,12 @@ SHORTER = {
         "without reflinks, the default daily ones count towards a host's --keep",
     ),
     "older image": ([], [OLD_IMAGE], "version 3.7.0 keeps no daily ones by default without reflinks"),
+    "below the default on XFS": ([XFS, history(keepDaily=8)], [XFS], "keepDaily falls from 8 to 7"),
+    "older image with another StorageClass": (
+        [XFS_WITHOUT_EFFECT],
+        [XFS_WITHOUT_EFFECT, OLD_IMAGE],
+        "version 3.7.0 keeps no daily ones by default without reflinks",
+    ),
     "default of an older image": (
         [history(keepDaily=3), OLD_IMAGE],
         [OLD_IMAGE],
@@ -106,6 +114,8 @@ NOT_SHORTER = {
     "from no daily ones to the default": ([history(keepDaily=0)], []),
     "upgrade": ([OLD_IMAGE], []),
     "older image with an explicit policy": ([history(keepDaily=7)], [history(keepDaily=7), OLD_IMAGE]),
+    "explicit default removed on XFS": ([XFS, history(keepDaily=7)], [XFS]),
+    "older image on XFS": ([XFS], [XFS, OLD_IMAGE]),
     "another setting": (
         [history(**LONG)],
         [history(**LONG), "defaults: {store: {scrub: {intervalDays: 3}}}"],

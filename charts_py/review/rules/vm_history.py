@@ -7,7 +7,7 @@ patches and overrides, as well as the fleet file's `store.history`.
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import pairwise
 from typing import Any, Final
@@ -33,6 +33,7 @@ _DEFAULTS: Final = {"minAgeHours": 0, "keepHourly": 0, _DAILY: DEFAULT_KEEP_DAIL
 """Every key of `store.history`, with its value if it is unset."""
 
 _WEEK_WITHOUT_REFLINKS_SINCE: Final = "4.0.0"
+_WITH_REFLINKS: Final = frozenset({"xfs", "btrfs"})
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -41,6 +42,8 @@ class _Retention:
     history: Mapping[str, Any]
     """Empty if the manifests do not show the file, so that a policy that goes out of sight counts as lost."""
     has_hosts: bool
+    has_reflinks: bool
+    """False if the manifests do not show the file system of the volume."""
     version: str
 
 
@@ -56,7 +59,7 @@ def vm_history_shortened(review: ObjectReview, cluster: ClusterChange) -> Iterat
     is_same_file = old.config_map == new.config_map
     cause = new.config_map if is_same_file and old.history != new.history else _STORE
     if review.object == cause and (losses := _losses(old, new)):
-        is_default = number(new.history, _DAILY) is None
+        is_default = number(new.history, _DAILY) is None and not new.has_reflinks
         yield Risk(
             RiskRule.DATA_DELETED,
             f"the replica store deletes older VM recovery points, which no backup has: {'; '.join(losses)}",
@@ -73,7 +76,7 @@ def _losses(old: _Retention, new: _Retention) -> list[str]:
 
     # Without reflinks, the default of keepDaily retains less than the same number does if it is set.
     old_daily = number(old.history, _DAILY)
-    if number(new.history, _DAILY) is None:
+    if number(new.history, _DAILY) is None and not (old.has_reflinks and new.has_reflinks):
         if not _has_default_week(new) and (old_daily or (_has_default_week(old) and old.has_hosts)):
             losses.setdefault(
                 _DAILY, f"version {new.version} keeps no daily ones by default without reflinks"
@@ -92,15 +95,12 @@ def _has_default_week(retention: _Retention) -> bool:
 
 
 def _retentions(cluster: ClusterChange) -> tuple[_Retention | None, _Retention | None]:
-    return (
-        _retention(cluster.previous(_STATEFUL_SET), cluster.previous("ConfigMap")),
-        _retention(cluster.remaining(_STATEFUL_SET), cluster.remaining("ConfigMap")),
-    )
+    return _retention(cluster.previous), _retention(cluster.remaining)
 
 
-def _retention(stateful_sets: Iterable[Manifest], config_maps: Iterable[Manifest]) -> _Retention | None:
+def _retention(of_kind: Callable[[str], Iterable[Manifest]]) -> _Retention | None:
     """Return None if the region has no replica store."""
-    store = _find(stateful_sets, _STORE)
+    store = _find(of_kind(_STATEFUL_SET), _STORE)
     if store is None:
         return None
 
@@ -108,14 +108,25 @@ def _retention(stateful_sets: Iterable[Manifest], config_maps: Iterable[Manifest
     container = _named(mappings(pod, "containers"), names.DWCP_CONTAINER)
     name, key = _config_source(pod, container)
     config_map = ObjectId(group="", kind="ConfigMap", namespace=names.NAMESPACE, name=name)
-    config = agent_settings(text(_find(config_maps, config_map), "data", key))
+    config = agent_settings(text(_find(of_kind("ConfigMap"), config_map), "data", key))
     tag = Image.parse(text(container, "image")).tag
     return _Retention(
         config_map=config_map,
         history=mapping(config, "history"),
         has_hosts=bool(value_at(config, "hosts")),
+        has_reflinks=_has_reflinks(store, of_kind("StorageClass.storage.k8s.io")),
         version=tag if version_numbers(tag) else text(store, "metadata", "labels", labels.VERSION),
     )
+
+
+def _has_reflinks(store: Manifest, storage_classes: Iterable[Manifest]) -> bool:
+    file_systems = {
+        text(each, "metadata", "name"): text(each, "parameters", "csi.storage.k8s.io/fstype")
+        for each in storage_classes
+    }
+    templates = mappings(store, "spec", "volumeClaimTemplates")
+    used = {file_systems.get(text(each, "spec", "storageClassName")) for each in templates}
+    return bool(used) and used <= _WITH_REFLINKS
 
 
 def _config_source(pod: Mapping[str, Any], container: Mapping[str, Any]) -> tuple[str, str]:
