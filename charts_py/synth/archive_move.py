@@ -1,7 +1,7 @@
-"""Refuse to move PostgreSQL's archive if a standby could leave the old one before its source does.
+"""Refuse to move PostgreSQL's archive while a database still needs the old one.
 
-The WAL files that the source writes in between never reach the new archive, so the standby would stop at
-that gap for good.
+The WAL files of the old archive never reach the new one. A standby that leaves it too early stops at that gap
+for good, a promotion loses those transactions, and a restore finds no backup.
 """
 
 from __future__ import annotations
@@ -21,9 +21,40 @@ from charts_py.resources.argocd.rollout import region_waves
 from charts_py.resources.postgresql import archive
 from charts_py.synth.generated_version import Version
 
+_GUIDE: Final = "docs/guides/postgresql.md#move-the-archive"
+
 _CLUSTER_FILE: Final = file_name(
     ObjectId(group="postgresql.cnpg.io", kind="Cluster", namespace=names.NAMESPACE, name=names.POSTGRESQL)
 )
+
+
+def refuse_implied_archive_move(environment: Environment, committed: Version) -> None:
+    """Raise UserError if an archive that a database reads would move only because of the default.
+
+    That happens in the upgrade from 3.7, and when a region gains `backup.crossRegion`.
+    """
+    for source in environment.regions:
+        if source.postgresql is None or source.postgresql.archive_in_region is not None:
+            continue
+        if not archives_across_regions(source) or not _store_changes(source, committed):
+            continue
+        if reader := _reader(environment, source, committed):
+            raise UserError(
+                f"the PostgreSQL archive of {source.path} would move to backup.crossRegion, but {reader} "
+                "reads it, and the existing backups and WAL files stay in backup.bucket.\n"
+                f"To keep the archive where it is, set postgresql.archiveInRegion: true in {source.name}. To "
+                f"move it, set that key to false, and follow {_GUIDE}."
+            )
+
+
+def _reader(environment: Environment, source: Region, committed: Version) -> str | None:
+    """Describe a database that needs what `source` has archived so far, if there is one."""
+    if source.backup.recovering or _is_rebuilt(source, _committed_cluster(source, committed)):
+        return "the restore of its database"
+    for region in environment.regions:
+        if region.postgresql and region.postgresql.origin == source.name and _is_replaying(region, committed):
+            return f"its standby {region.name}"
+    return None
 
 
 def refuse_unordered_archive_move(environment: Environment, committed: Version) -> None:
@@ -36,7 +67,7 @@ def refuse_unordered_archive_move(environment: Environment, committed: Version) 
         source = regions.get(standby.postgresql.replica_of or "") if standby.postgresql else None
         if source is None or _syncs_first(environment, source, standby):
             continue
-        if _archive_moves(source, committed) and _stays_a_standby(standby, committed):
+        if _archive_moves(source, committed) and _is_replaying(standby, committed):
             raise UserError(_message(environment, source, standby))
 
 
@@ -50,13 +81,17 @@ def _syncs_first(environment: Environment, source: Region, standby: Region) -> b
 
 def _archive_moves(source: Region, committed: Version) -> bool:
     """A restored source starts a new directory, from which its standbys must be restored anyway."""
-    cluster = _committed_cluster(source, committed)
-    if local_archive(source) is None or _is_rebuilt(source, cluster):
+    if local_archive(source) is None or _is_rebuilt(source, _committed_cluster(source, committed)):
         return False
+    return _store_changes(source, committed)
+
+
+def _store_changes(source: Region, committed: Version) -> bool:
+    cluster = _committed_cluster(source, committed)
     return _archiver_parameter(cluster, "barmanObjectName") not in ("", archive.store_name(source))
 
 
-def _stays_a_standby(standby: Region, committed: Version) -> bool:
+def _is_replaying(standby: Region, committed: Version) -> bool:
     cluster = _committed_cluster(standby, committed)
     return bool(value_at(cluster, "spec", "replica", "enabled")) and not _is_rebuilt(standby, cluster)
 
@@ -90,6 +125,5 @@ def _message(environment: Environment, source: Region, standby: Region) -> str:
     return (
         f"the PostgreSQL archive of {source.path} moves to {target}, but its standby {standby.name} could "
         "sync first, miss the end of the old archive, and stop replicating.\n"
-        f"To keep the archive where it is, {keep}. To move it, {order}, and follow "
-        "docs/guides/postgresql.md#move-the-archive."
+        f"To keep the archive where it is, {keep}. To move it, {order}, and follow {_GUIDE}."
     )

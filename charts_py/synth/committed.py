@@ -51,6 +51,8 @@ class Committed:
     grants: GrantHistory = field(default_factory=GrantHistory)
     accounts: Mapping[str, Sequence[CommittedAccount]] = field(default_factory=dict)
     """The accounts that the next commit must declare or disable, by `Region.path`."""
+    applied: Sequence[Version] = ()
+    """The working tree's files of the regions that have a database and no Argo CD."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -110,9 +112,8 @@ def with_applied_accounts(
     earlier = [history.grandparent] if history.grandparent else []
     on_disk = read_regions_on_disk(root, paths)
     applied = read_applied_accounts(on_disk, history.parents, earlier, forgets=forget_removed)
-    return replace(
-        committed, accounts={**committed.accounts, **{path: applied.get(path, ()) for path in paths}}
-    )
+    accounts = {**committed.accounts, **{path: applied.get(path, ()) for path in paths}}
+    return replace(committed, accounts=accounts, applied=[on_disk])
 
 
 def forgotten_text(committed: Committed) -> bytes:

@@ -28,7 +28,7 @@ from charts_py.resources.argocd.layers import (
     with_handovers,
 )
 from charts_py.resources.argocd.patches import refuse_unknown_layers
-from charts_py.synth.archive_move import refuse_unordered_archive_move
+from charts_py.synth.archive_move import refuse_implied_archive_move, refuse_unordered_archive_move
 from charts_py.synth.committed import Committed, forgotten_text
 from charts_py.synth.delete_hooks import refuse_delete_hooks
 from charts_py.synth.disabled_accounts import with_disabled_accounts
@@ -216,7 +216,10 @@ def _refuse_unsafe_removals(fleet: _BuiltFleet, layers: Sequence[RegionLayer], c
             if region.synced_by_argocd:
                 refuse_stranded_objects(region, fleet.builds[region.path].objects, version)
         refuse_delete_hooks(layers, version)
-        for environment in fleet.environments:
+
+    for environment in fleet.environments:
+        for version in committed.applied if environment.argocd.mode == "none" else committed.replaced:
+            refuse_implied_archive_move(environment, version)
             refuse_unordered_archive_move(environment, version)
 
 

@@ -216,7 +216,7 @@ def test_archive_move_is_refused_until_the_source_syncs_before_its_standby(fleet
     edit(fleet, regions=regions(archiveInRegion=True))
     before = fleet.commit()
 
-    edit(fleet, regions=regions())
+    edit(fleet, regions=regions(archiveInRegion=False))
     result = novacron(fleet, "synth")
     assert result.returncode != 0
     assert "its standby two could sync first" in result.stderr
@@ -225,10 +225,43 @@ def test_archive_move_is_refused_until_the_source_syncs_before_its_standby(fleet
     edit(fleet, regions=regions(rebuilds=1))
     assert novacron(fleet, "synth").returncode == 0
 
-    edit(fleet, regions=regions()[::-1])
+    edit(fleet, regions=regions(archiveInRegion=False)[::-1])
     assert (novacron(fleet, "synth").returncode == 0) is (mode == "hub")
     override(fleet, "core", two=before)
     fleet.commit()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mode", ["hub", "none"])
+@pytest.mark.parametrize(
+    ("source", "standby", "reader"),
+    [
+        ({}, {"replicaOf": "one"}, "its standby two"),
+        ({}, {"promotedFrom": "one"}, "its standby two"),
+        ({"rebuilds": 1}, {"replicaOf": "one", "rebuilds": 1}, "the restore of its database"),
+    ],
+    ids=["standby", "promotion", "restore"],
+)
+def test_archive_that_a_database_reads_moves_only_on_request(fleet, mode, source, standby, reader):
+    def synth(source, standby):
+        edit(fleet, regions=[{"name": "one", "postgresql": source}, {"name": "two", "postgresql": standby}])
+        return novacron(fleet, "synth")
+
+    if mode == "none":
+        edit(fleet, argocd={"mode": "none"})
+    synth({"archiveInRegion": True}, {"replicaOf": "one"})  # 3.7.0 always archived there.
+    fleet.commit()
+
+    for _ in range(2):
+        result = synth(source, standby)
+        assert result.returncode == 2
+        assert f"but {reader} reads it" in result.stderr
+        assert not git(fleet.root, "status", "--porcelain", "generated")
+
+    assert synth(source | {"archiveInRegion": True}, standby).returncode == 0
+    assert synth(source | {"archiveInRegion": False}, standby).returncode == 0
+    fleet.commit()
+    assert synth(source, standby).returncode == 0
 
 
 @pytest.mark.slow
@@ -252,7 +285,10 @@ def test_archive_moves_with_a_base_backup_and_its_standby_unless_it_is_kept_in_t
     assert deploy(archiveInRegion=True) == ("s3://near/postgresql/lab/one", "novacron-postgresql")
     assert "archiveInRegion" not in str(generated(fleet, "NovaCronRegion*"))
 
-    assert deploy() == ("s3://far/postgresql/lab/one", "novacron-postgresql-cross-region")
+    assert deploy(archiveInRegion=False) == (
+        "s3://far/postgresql/lab/one",
+        "novacron-postgresql-cross-region",
+    )
     risks = backup_risks(fleet)
     assert [each["rule"] for each in risks] == ["backups-out-of-sight"] * 2
     assert is_named(risks, "backups-out-of-sight", "starts to reach backup.crossRegion")
