@@ -298,9 +298,9 @@ class Sources:
         """Return the changes that the app may have read, for an object that no edit accounts for directly."""
         causes = self._app_edits.all_lines(in_app_directory=True)
         causes += map(fleet.cause, fleet.edits_in(region))
-        if causes or self._upgraded:
-            return causes
-        return self._app_edits.all_lines(in_app_directory=False)
+        if self._upgraded:
+            return [*causes, UPGRADE]
+        return causes or self._app_edits.all_lines(in_app_directory=False)
 
     def _with_indirect_causes(self, verdicts: list[Verdict]) -> list[Verdict]:
         """Pass causes on to the old object of a rename, and to workloads with a new checksum."""

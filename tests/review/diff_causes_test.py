@@ -309,3 +309,17 @@ def test_upgrade_is_a_possible_cause_of_an_object_that_the_app_stops_generating(
     verdicts = fleet.report(base="HEAD")["verdicts"]
     (pruned,) = (each for each in verdicts if each["object"].startswith("Database."))
     assert "NovaCron upgrade" in pruned["causes"]
+
+
+@pytest.mark.slow
+def test_upgrade_is_a_possible_cause_of_a_change_to_the_apps_object_that_no_edit_explains(tmp_path):
+    fleet = GrantedFleet.with_calls(tmp_path / "fleet", POSTGRESQL)
+    (file,) = fleet.root.glob("generated/lab/one/app/shop/Deployment.*")
+    file.write_text(file.read_text().replace("\nspec:\n", "\nspec:\n  revisionHistoryLimit: 77\n", 1))
+    fleet.write("requirements.txt", "novacron==4.0.0\n")
+    git(fleet.root, "add", "requirements.txt")
+    with fleet.editing() as settings:
+        settings["defaults"]["postgresql"]["archiveInRegion"] = False
+    verdicts = fleet.report(base="HEAD")["verdicts"]
+    (changed,) = (each for each in verdicts if each["object"].startswith("Deployment."))
+    assert "NovaCron upgrade" in changed["causes"]
