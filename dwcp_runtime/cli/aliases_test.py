@@ -1,7 +1,10 @@
-"""Options accept their documented aliases, and durations with units."""
+"""Removed commands name their replacements, and options accept durations with units."""
 
 import shlex
 
+import pytest
+
+from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.cli import dwcp, runtime
 from dwcp_runtime.cli.shared import transfer_options
 from dwcp_runtime.cli.vms import drill
@@ -12,6 +15,12 @@ API = "--api https://api.example --token-file token"
 def parse(line):
     argv = shlex.split(line)
     return dwcp.build_parser(argv).parse_args(argv)
+
+
+@pytest.mark.parametrize(("removed", "replacement"), [("test-failover", "drill"), ("recover", "failover")])
+def test_removed_command_names_its_replacement_and_not_the_closest_spelling(removed, replacement):
+    with pytest.raises(UserError, match=f"'{removed}' was removed; use {replacement}$"):
+        parse(f"{removed} vm")
 
 
 def test_runtime_accepts_durations():

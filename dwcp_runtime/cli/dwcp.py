@@ -28,6 +28,8 @@ MODULES: Final = {
 Only the requested command's module is imported, because importing all takes longer than most commands run.
 """
 
+_REMOVED: Final = {"recover": "failover", "enroll": "join", "test-failover": "drill", "migrate": "move"}
+
 
 def main(arguments: Sequence[str] | None = None) -> int:
     return program.run(build_parser(sys.argv[1:] if arguments is None else arguments), arguments)
@@ -40,6 +42,7 @@ def build_parser(argv: Sequence[str]) -> CommandParser:
         "Communication Protocol), and fail over VMs from their recovery points.",
         example="dwcp receive /srv/images --insecure\ndwcp send disk.img 127.0.0.1/disk.img --insecure",
     )
+    parser.removed_commands = _REMOVED
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     requested = MODULES.get(argv[0]) if argv else None
     for module in [requested] if requested else dict.fromkeys(MODULES.values()):

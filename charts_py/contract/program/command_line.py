@@ -19,6 +19,9 @@ class CommandParser(argparse.ArgumentParser):
     `add_subparsers` are also instances of this class and accept the same constructor arguments.
     """
 
+    removed_commands: Mapping[str, str] = {}
+    """The replacement of each removed command. The closest spelling can be a command with another effect."""
+
     def __init__(
         self, *, example: str = "", exit_codes: Sequence[ExitCode] = (), exit_note: str = "", **options: Any
     ) -> None:
@@ -59,6 +62,9 @@ class CommandParser(argparse.ArgumentParser):
     def _check_value(self, action: argparse.Action, value: Any) -> None:
         """Suggest the closest command or choice. argparse calls this method for every argument."""
         if action.choices is not None and isinstance(value, str) and value not in action.choices:
+            if replacement := self.removed_commands.get(value):
+                raise argparse.ArgumentError(action, f"{value!r} was removed; use {replacement}")
+
             import difflib  # only a mistyped command needs it
 
             for match in difflib.get_close_matches(value, list(map(str, action.choices)), n=1):
