@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import math
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Final
 
 from charts_py.contract import labels, names
@@ -13,6 +13,7 @@ from charts_py.contract.accessors import mapping, sequence, string_set, value_at
 from charts_py.contract.backup_coverage.declared import EXCLUDES_ANNOTATION, Exclusion, declared_claims
 from charts_py.contract.backup_coverage.records import Selection
 from charts_py.contract.manifest import Manifest, qualified_kind
+from charts_py.contract.pod_templates import TEMPLATE_FIELDS
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import POSTGRESQL, ObjectReview, Risk
@@ -23,6 +24,7 @@ _SCHEDULE: Final = "Schedule.velero.io"
 _LOCATION: Final = "BackupStorageLocation.velero.io"
 _POLICY_BINDING: Final = "ValidatingAdmissionPolicyBinding.admissionregistration.k8s.io"
 _OBJECT_STORE: Final = "ObjectStore.barmancloud.cnpg.io"
+_WORKLOADS: Final = tuple(f"{kind}.{group}".rstrip(".") for group, kind in TEMPLATE_FIELDS)
 _ADDRESSES: Final = {
     _LOCATION: ("spec.objectStorage", "spec.provider", "spec.config"),
     _OBJECT_STORE: ("spec.configuration.destinationPath", "spec.configuration.endpointURL"),
@@ -178,7 +180,7 @@ def public_password_refused(review: ObjectReview, cluster: ClusterChange) -> Ite
 
 
 @on_apply
-def backups_widened(review: ObjectReview) -> Iterator[Risk]:
+def backups_widened(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
     if not (review.updated and review.is_a(_SCHEDULE)):
         return
     before, after = _selection(review.old), _selection(review.new)
@@ -193,6 +195,23 @@ def backups_widened(review: ObjectReview) -> Iterator[Risk]:
             + ", ".join(sorted(added)),
             f"label each PVC or Secret that must stay out {labels.NO_BACKUP}=true",
         )
+    if added and (volumes := _unlabeled_exclusions(cluster, added)):
+        yield Risk(
+            RiskRule.BACKUPS_WIDENED,
+            f"snapshots include these volumes, although their pods exclude them: {', '.join(volumes)}",
+            f"label their PVCs {labels.NO_BACKUP}=true with kubectl, or first remove the override that keeps "
+            "the label from them",
+        )
+
+
+def _unlabeled_exclusions(cluster: ClusterChange, namespaces: Collection[str]) -> list[str]:
+    """Velero's snapshots ignore the pods' annotation. Synth adds a label, which an override can hold back."""
+    objects = cluster.remaining("PersistentVolumeClaim", *_WORKLOADS)
+    return sorted(
+        f"{claim.owner.namespace}/{claim.name}"
+        for claim in declared_claims(objects)
+        if claim.exclusion is Exclusion.BY_PODS and claim.owner.namespace in namespaces
+    )
 
 
 def _selection(schedule: Manifest | None) -> Selection:
