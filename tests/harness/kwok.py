@@ -27,6 +27,7 @@ SIMULATED_KINDS = {
     "PersistentVolume": "created for each PVC, as a CSI provisioner would; the real controller binds it",
     "Certificate": "Ready=True, as cert-manager would",
     "Issuer": "Ready=True, as cert-manager would",
+    "Schedule": "Enabled, as Velero would",
     "NovaCronRegion": "Ready=True, as our operator would",
     "NovaCronCluster": "Ready=True, as our operator would",
     "Service": "type LoadBalancer gets an address, as from a cloud controller",

@@ -332,7 +332,7 @@ class Lab:
                 plane,
                 nodes(REGION, ["a", "b", "c"])[::2],
                 commands=commands,
-                omitted_stages=["volume-provision"],
+                omitted_stages=["volume-provision", "schedule-enabled"],
                 start_conditions=[IS_INITIALIZED],
             )
             plane.kubectl("create", "namespace", names.VELERO_NAMESPACE)
