@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     from charts_py.charts.workloads import FederatedApi as FederatedApi
     from charts_py.charts.workloads import Operator as Operator
     from charts_py.charts.workloads import Vms as Vms
+    from charts_py.contract.finding import Finding as Finding
     from charts_py.contract.manifest import Manifest as Manifest
     from charts_py.contract.manifest import ObjectId as ObjectId
     from charts_py.contract.region import Region as Region
@@ -61,7 +62,6 @@ if TYPE_CHECKING:
     from charts_py.synth.regions import load_region as load_region
     from charts_py.synth.regions import load_regions as load_regions
     from charts_py.validation.checks.custom_rules import Violation as Violation
-    from charts_py.validation.finding import Finding as Finding
 
 _HOMES = {
     "Access": "charts_py.charts.cluster",
@@ -80,7 +80,7 @@ _HOMES = {
     "DwcpChart": "charts_py.charts.region",
     "FederatedApi": "charts_py.charts.workloads",
     "FederationChart": "charts_py.charts.region",
-    "Finding": "charts_py.validation.finding",
+    "Finding": "charts_py.contract.finding",
     "FleetError": "charts_py.fleet.problem",
     "FleetManifests": "charts_py.charts.cluster",
     "ImagePolicy": "charts_py.charts.cluster",

@@ -14,6 +14,7 @@ from charts_py.charts.add_ons import Postgresql
 from charts_py.charts.manifests import ManifestError, structure_of, synthesize
 from charts_py.charts.region import RegionApp
 from charts_py.contract.external import ExternalObject
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import SCHEMAS
@@ -30,7 +31,6 @@ from charts_py.synth.region_build import region_findings
 from charts_py.synth.shared_clusters import generated_neighbors, with_neighbors
 from charts_py.synth.user_app import AppOutput
 from charts_py.validation.checks import registry, severity, waivers
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas import bundled
 from charts_py.validation.schemas.check import SchemaCheck
 

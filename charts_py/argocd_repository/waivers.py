@@ -5,11 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 from charts_py.argocd_repository.settings import FILE, Settings
+from charts_py.contract.finding import Finding
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.text_encoding import decode
 from charts_py.contract.waivers import find_waiver, utc_today
-from charts_py.review.model import NotEvaluated, OtherFile, Report, Risk
+from charts_py.review.model import NotEvaluated, OtherFile, Report
 from charts_py.review.review import sort_verdicts
 from charts_py.review.unified_diff import text_diff
 from charts_py.review.waivers import waive_risks
@@ -29,7 +30,7 @@ def apply(report: Report, settings: Settings) -> Report:
         if waiver is None:
             not_evaluated.append(entry)
         else:
-            risk = Risk(RiskRule.NOT_EVALUATED, f"the change to {waiver.object} was not evaluated", "")
+            risk = Finding(RiskRule.NOT_EVALUATED, f"the change to {waiver.object} was not evaluated", "")
             notices.append(risk.waived(waiver.expires, waiver.reason))
     risks = [*report.risks, *dict.fromkeys(notices)]
     return replace(report, verdicts=sort_verdicts(verdicts), not_evaluated=not_evaluated, risks=risks)
@@ -37,13 +38,13 @@ def apply(report: Report, settings: Settings) -> Report:
 
 def waiver_of_entry(entry: NotEvaluated, settings: Settings) -> Waiver | None:
     names = filter(None, (entry.file, entry.application))
-    return find_waiver(settings.waivers, RiskRule.NOT_EVALUATED.id, *names, today=utc_today())
+    return find_waiver(settings.waivers, RiskRule.NOT_EVALUATED, *names, today=utc_today())
 
 
 def with_settings_change(report: Report, old_content: bytes | None, new_content: bytes | None) -> Report:
     if old_content == new_content:
         return report
-    risk = Risk(
+    risk = Finding(
         RiskRule.REVIEW_SETTINGS_CHANGED,
         f"{FILE} changes, which decides what this review reads and accepts",
         "check its diff. New waivers and clusters apply at once, and other settings apply after the merge",

@@ -16,12 +16,12 @@ from typing import Final
 from charts_py.causes.line_edits import LineEdit, SourceText, line_edits, words
 from charts_py.causes.setting_changes import ABSENT, SettingChange
 from charts_py.contract import labels
+from charts_py.contract.finding import Cause
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import APP
 from charts_py.inputs.git import read_file
 from charts_py.review.model import Verdict
-from charts_py.validation.finding import Cause
 
 _APP_DIRECTORY: Final = f"{APP.rpartition('/')[0]}/"
 _NOT_AN_APP_INPUT: Final = re.compile(

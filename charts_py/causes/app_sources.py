@@ -10,9 +10,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
+from charts_py.contract.finding import Cause
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import APP
-from charts_py.validation.finding import Cause
 
 Action = Literal["created", "patched", "removed"]
 

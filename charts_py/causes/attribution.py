@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from charts_py.causes.app_sources import Action, AppSource, Line, overlaps, source_of
 from charts_py.contract import names
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.repository import APP
-from charts_py.validation.finding import Finding
 
 if TYPE_CHECKING:
     from charts_py.causes.recording import Call

@@ -9,6 +9,7 @@ from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Final
 
 from charts_py.contract import names
+from charts_py.contract.finding import Cause, Finding, cause_at
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD
@@ -19,7 +20,6 @@ from charts_py.fleet.problem import format_path
 from charts_py.inputs.credential_patterns import has_credential
 from charts_py.inputs.positions import KeyPath
 from charts_py.validation.checks.rules.argocd import ARGOCD_CREDENTIAL
-from charts_py.validation.finding import Cause, Finding, cause_at
 
 if TYPE_CHECKING:
     from charts_py.fleet.check import FleetSource

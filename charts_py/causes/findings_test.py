@@ -3,9 +3,9 @@ from pathlib import Path
 import pytest
 
 from charts_py.causes.findings import setting_for_field, with_causes
+from charts_py.contract.finding import Finding
 from charts_py.fleet.read import read_sources
 from charts_py.validation.checks.waivers import parse_object_id
-from charts_py.validation.finding import Finding
 
 
 @pytest.mark.parametrize(
@@ -38,7 +38,7 @@ def test_finding_in_user_manifest_is_traced_to_its_file_and_line(tmp_path: Path)
     (tmp_path / "manifests/lab/a/more.yaml").write_text(text.format("three"))
     fleet = read_sources(tmp_path)
     findings = [
-        Finding("schema", "lab/a", parse_object_id(item), field, "")
+        Finding("schema", "", cluster="lab/a", object=parse_object_id(item), field=field)
         for item, field in (
             ("ConfigMap novacron/one", "data.a"),
             ("ConfigMap novacron/two", ""),

@@ -11,6 +11,7 @@ from typing import Final
 
 from charts_py.causes.patch_lines import patch_cause
 from charts_py.contract.accessors import descendants, value_at_field
+from charts_py.contract.finding import Cause, Finding, cause_at
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.settings.additions import patch_keys
@@ -19,7 +20,6 @@ from charts_py.fleet.image_files import ImageFile, read_image_files
 from charts_py.fleet.merge import setting_path
 from charts_py.fleet.problem import format_path
 from charts_py.resources.additions import environment, variable_setting
-from charts_py.validation.finding import Cause, Finding, cause_at
 
 _LIST_INDEX: Final = re.compile(r"\[\d+\]")
 

@@ -9,12 +9,12 @@ from typing import Any
 
 from charts_py.causes.setting_changes import ABSENT, SettingChange, diff_settings
 from charts_py.contract.accessors import mapping, mappings, value_at
+from charts_py.contract.finding import Cause, cause_at
 from charts_py.contract.grouping import group_by
 from charts_py.contract.repository import APP_VALUES
 from charts_py.fleet.problem import format_path
 from charts_py.fleet.raw_file import RawFleetFile
 from charts_py.inputs.positions import Mark, Node
-from charts_py.validation.finding import Cause, cause_at
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -11,6 +11,7 @@ from functools import cache, cached_property
 from pathlib import Path
 
 from charts_py.contract import path_checks
+from charts_py.contract.finding import Cause
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import MissingToolError
 from charts_py.fleet.raw_file import RawFleetFile
@@ -19,7 +20,6 @@ from charts_py.inputs.git import read_file
 from charts_py.inputs.kustomizations import FILE_NAMES, find_references, read_regular_file
 from charts_py.review.fleet.locations import is_user_manifest
 from charts_py.review.model import Verdict
-from charts_py.validation.finding import Cause
 
 
 class ManifestCauses:

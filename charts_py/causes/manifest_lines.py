@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract.accessors import mapping, value_at
+from charts_py.contract.finding import Cause, cause_at
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.fleet.image_files import parse_image_file
@@ -17,7 +18,6 @@ from charts_py.inputs.yaml_loader import Document, load_manifests
 from charts_py.review.change import Change, changes
 from charts_py.review.images import image_changes
 from charts_py.review.model import Verdict, configuration
-from charts_py.validation.finding import Cause, cause_at
 
 DocumentKey = tuple[str, str | None]
 """The kind and name of a document. One with `generateName` has no name."""

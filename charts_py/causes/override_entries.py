@@ -6,11 +6,11 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from charts_py.contract.finding import Cause, cause_at
 from charts_py.contract.repository import layer_directory
 from charts_py.fleet.override_files import OverrideFile, written_commits
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.git import file_at, read_file
-from charts_py.validation.finding import Cause, cause_at
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from charts_py.contract.accessors import value_at, value_at_field
+from charts_py.contract.finding import Cause, Finding, cause_at
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.settings.additions import PATCHES, patch_keys
@@ -14,7 +15,6 @@ from charts_py.fleet.merge import setting_path
 from charts_py.fleet.problem import format_path
 from charts_py.inputs.positions import KeyPath
 from charts_py.resources.patch import MERGE_KEYS
-from charts_py.validation.finding import Cause, Finding, cause_at
 
 
 def patch_cause(file: FleetSource, region: Region, key: str, steps: KeyPath) -> Cause:
@@ -32,7 +32,7 @@ def with_patch_cause(
 
     steps = _steps_to_field(region.patches[key], manifest, finding)
     message = finding.message + _container_hint(manifest, finding.field)
-    return replace(finding, message=message, cause=patch_cause(file, region, key, steps))
+    return replace(finding, problem=message, fix="", cause=patch_cause(file, region, key, steps))
 
 
 def _steps_to_field(patch: Any, value: Any, finding: Finding) -> KeyPath:

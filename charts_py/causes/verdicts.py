@@ -21,6 +21,7 @@ from charts_py.causes.fleet_versions import FleetVersions
 from charts_py.causes.manifest_causes import ManifestCauses
 from charts_py.causes.setting_changes import ABSENT, SettingChange
 from charts_py.contract import path_checks
+from charts_py.contract.finding import Cause
 from charts_py.contract.grouping import group_by
 from charts_py.contract.repository import (
     APP,
@@ -39,7 +40,6 @@ from charts_py.review.fleet.locations import is_user_manifest
 from charts_py.review.model import Verdict
 from charts_py.review.redact import redacted
 from charts_py.review.renames import find_renames
-from charts_py.validation.finding import Cause
 
 if TYPE_CHECKING:
     from charts_py.causes.override_entries import EditedEntry

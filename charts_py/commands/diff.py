@@ -122,7 +122,7 @@ def _run(arguments: argparse.Namespace) -> int:
                 fetch=arguments.fetch,
                 full=full,
             )
-    from charts_py.contract.risks import Severity
+    from charts_py.contract.finding import Severity
     from charts_py.review.report import formats
 
     if arguments.json:

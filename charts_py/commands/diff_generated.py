@@ -7,6 +7,7 @@ from pathlib import Path
 
 from charts_py.causes.verdicts import Sources
 from charts_py.commands.diff_waivers import waive_fleet_risk, waive_fleet_risks
+from charts_py.contract.finding import Finding
 from charts_py.contract.waivers import utc_today
 from charts_py.generated_files.destination_files import read_destinations, with_moved_files
 from charts_py.generated_files.destinations import Destinations
@@ -17,7 +18,7 @@ from charts_py.review.fleet.files import other_files, review_files
 from charts_py.review.fleet.takeovers import LiveKey, Takeover
 from charts_py.review.fleet.unchanged_images import unchanged_image_notes
 from charts_py.review.fleet.validation_contexts import FleetContexts
-from charts_py.review.model import Report, Risk, Verdict
+from charts_py.review.model import Report, Verdict
 
 
 def fleet_destinations(
@@ -73,7 +74,7 @@ def _has_overrides(destinations: Destinations, sources: Sources) -> bool:
     return sources.edits_overrides
 
 
-def argocd_setting_risks(sources: Sources) -> Iterator[Risk]:
+def argocd_setting_risks(sources: Sources) -> Iterator[Finding]:
     """Yield the risks of edits to `argocd` and the region order. Other edits do not load the generator."""
     for fleet in sources.changed_fleet_files():
         if any(edit.path[0] == "argocd" or edit.path == ("regions",) for edit in fleet.edits):

@@ -11,6 +11,7 @@ from charts_py.causes.verdicts import Sources
 from charts_py.commands.diff_waivers import waive_fleet_risk, waive_fleet_risks
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, text
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, layer_directory
@@ -29,7 +30,7 @@ from charts_py.review.fleet.overrides.effective_files import effective_files
 from charts_py.review.fleet.overrides.pins import Pin, RegionLayer, directory_among, find_pins
 from charts_py.review.fleet.overrides.verdicts import kept_verdicts, split_by_file, with_override_advice
 from charts_py.review.fleet.unchanged_images import unchanged_image_notes
-from charts_py.review.model import NotEvaluated, Report, Risk, Verdict
+from charts_py.review.model import NotEvaluated, Report, Verdict
 from charts_py.synth.overrides import commit_problem
 
 _Review = Callable[[Sequence[ChangedFile], WorkingTree], list[Verdict]]
@@ -203,7 +204,7 @@ def _impact(
 
 def _override_risks(
     transitions: Mapping[str, Transition], impacts: Mapping[str, messages.Impact], sources: Sources
-) -> Iterator[Risk]:
+) -> Iterator[Finding]:
     edited = [transitions[directory] for directory in impacts]
     for environment, group in group_by(edited, lambda each: each.place.environment).items():
         for risk in messages.override_risks(group, impacts):

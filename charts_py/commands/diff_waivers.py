@@ -10,10 +10,11 @@ from typing import Any
 from charts_py.causes.verdicts import Sources
 from charts_py.contract import labels
 from charts_py.contract.accessors import text
+from charts_py.contract.finding import Finding
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.fleet.raw_file import read_waiver
-from charts_py.review.model import Risk, Verdict
+from charts_py.review.model import Verdict
 from charts_py.review.waivers import waive_risks
 
 Waivers = Mapping[str, Sequence[Mapping[str, Any]]]
@@ -35,14 +36,14 @@ def apply_waivers(verdict: Verdict, waivers: Waivers, today: datetime.date) -> V
     return waive_risks(verdict, waiver_lists, today)
 
 
-def waive_fleet_risk(risk: Risk, environment: str, waivers: Waivers, today: datetime.date) -> Risk:
+def waive_fleet_risk(risk: Finding, environment: str, waivers: Waivers, today: datetime.date) -> Finding:
     """Apply the waivers to a risk that has no object. A waiver names the fleet file instead."""
     candidates = map(read_waiver, waivers.get(environment, ()))
-    waiver = find_waiver(candidates, risk.rule.id, f"fleet/{environment}.yaml", today=today)
+    waiver = find_waiver(candidates, risk.rule, f"fleet/{environment}.yaml", today=today)
     return risk.waived(waiver.expires, waiver.reason) if waiver else risk
 
 
-def waive_fleet_risks(risks: Mapping[str, Sequence[Risk]], sources: Sources) -> list[Risk]:
+def waive_fleet_risks(risks: Mapping[str, Sequence[Finding]], sources: Sources) -> list[Finding]:
     """Apply `waive_fleet_risk` to the risks of each environment."""
     waived = []
     for environment, own_risks in risks.items():

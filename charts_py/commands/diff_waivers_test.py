@@ -4,17 +4,18 @@ import pytest
 
 from charts_py.commands.diff_waivers import apply_waivers
 from charts_py.contract import labels
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.model import Effect, Risk, Verdict
+from charts_py.contract.risks import RiskRule
+from charts_py.review.model import Effect, Verdict
 
 TODAY = datetime.date(2030, 1, 15)
 OBJECT = ObjectId(group="apps", kind="StatefulSet", namespace="novacron", name="novacron-consensus")
-RISK = Risk(RiskRule.CONSENSUS_REMOVED, "all is lost", "don't")
+RISK = Finding(RiskRule.CONSENSUS_REMOVED, "all is lost", "don't")
 
 
-def severity(expires: str, *clusters: str) -> int:
-    waiver = {"rule": RISK.rule.id, "object": str(OBJECT), "reason": "the region moves", "expires": expires}
+def severity(expires: str, *clusters: str) -> Severity:
+    waiver = {"rule": RISK.rule, "object": str(OBJECT), "reason": "the region moves", "expires": expires}
     verdict = Verdict(
         clusters=clusters, object=OBJECT, effect=Effect.PRUNED, detail="", changes=(), risks=(RISK,)
     )
@@ -47,7 +48,7 @@ def test_risk_is_waived_only_if_every_affected_environment_has_a_waiver() -> Non
     ],
 )
 def test_argo_cd_object_needs_a_waiver_in_its_environment_or_in_all(environment, waived_in, expected):
-    waiver = {"rule": RISK.rule.id, "object": str(OBJECT), "reason": "reviewed", "expires": "2030-02-01"}
+    waiver = {"rule": RISK.rule, "object": str(OBJECT), "reason": "reviewed", "expires": "2030-02-01"}
     manifest = {"metadata": {"labels": {labels.ENVIRONMENT: environment} if environment else {}}}
     verdict = Verdict(
         clusters=("argocd",),

@@ -23,6 +23,7 @@ from charts_py.commands import exit_codes
 from charts_py.commands.region_options import add_arguments as add_arguments
 from charts_py.commands.region_options import select_region
 from charts_py.contract.argocd.objects import is_crd
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.fleet.read import read_sources
@@ -31,7 +32,6 @@ from charts_py.kubectl import MAX_CONCURRENT_REQUESTS, RequestSender
 from charts_py.review.fleet import dry_run
 from charts_py.synth.progress import Progress, stderr_progress
 from charts_py.synth.streams import print_json, print_output
-from charts_py.validation.finding import Finding
 
 HELP = "validate a region's generated manifests with a server-side dry run, which changes nothing"
 EXAMPLE = "novacron dry-run production/us-east-1 --context us-east-1"
@@ -124,7 +124,7 @@ class _DryRun:
         identity = ObjectId.of(manifest)
 
         def finding(outcome: str, message: str, field: str = "") -> Finding:
-            return Finding(outcome, self.region, identity, field, message)
+            return Finding(outcome, message, cluster=self.region, object=identity, field=field)
 
         api_version, kind = manifest["apiVersion"], (identity.group, identity.kind)
         resource = self._kinds[api_version].get(identity.kind)

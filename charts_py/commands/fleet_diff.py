@@ -10,12 +10,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from charts_py.commands import fetch_option
 from charts_py.contract import path_checks
 from charts_py.contract.accessors import text
+from charts_py.contract.finding import Finding
 from charts_py.contract.repository import APP, GENERATED
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.waivers import utc_today
 from charts_py.generated_files.git_tree import ChangedFile, GitComparison
 from charts_py.inputs.git import resolve_base
-from charts_py.review.model import NotEvaluated, Report, Risk, Verdict
+from charts_py.review.model import NotEvaluated, Report, Verdict
 
 if TYPE_CHECKING:
     from charts_py.causes.verdicts import Sources
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
     from charts_py.generated_files.destinations import Destinations
     from charts_py.review.fleet.takeovers import LiveKey, Takeover
 
-_CHECK_FAILED: Final = Risk(
+_CHECK_FAILED: Final = Finding(
     RiskRule.MANIFESTS_OUTDATED,
     "novacron synth --check failed, so this diff may not reflect your edits",
     "run novacron synth and commit the result; if the sources have errors, that command lists them",
@@ -195,7 +196,7 @@ def _review_kustomizations(root: Path, base: str, sources: Sources, *, fetch: bo
     return review_kustomizations(kustomizations, root, base, cache, _all_waivers(sources))
 
 
-def _app_file_risks(root: Path, base: str, paths: Sequence[str], sources: Sources) -> list[Risk]:
+def _app_file_risks(root: Path, base: str, paths: Sequence[str], sources: Sources) -> list[Finding]:
     """Check the app's changed YAML files. Any other change does not load a renderer."""
     in_app = [path for path in paths if path.startswith("fleet/app/") and "/templates/" not in path]
     yaml_paths = [path for path in in_app if path.endswith((".yaml", ".yml"))]
@@ -213,7 +214,7 @@ def _all_waivers(sources: Sources) -> list[Waiver]:
     return [read_waiver(fields) for fields in chain.from_iterable(sources.waivers().values())]
 
 
-def _outdated_risks(root: Path, paths: Sequence[str], *, regenerated: bool) -> list[Risk]:
+def _outdated_risks(root: Path, paths: Sequence[str], *, regenerated: bool) -> list[Finding]:
     """Return a risk if the generated manifests do not match the fleet files."""
     from charts_py.synth.cache import is_up_to_date
     from charts_py.synth.outdated import outdated_warning
@@ -222,4 +223,4 @@ def _outdated_risks(root: Path, paths: Sequence[str], *, regenerated: bool) -> l
     if not any(path.startswith("fleet/") for path in paths) or (regenerated and is_up_to_date(root)):
         return []
     consequence, _, fix = outdated_warning(root).partition("; ")
-    return [Risk(RiskRule.MANIFESTS_OUTDATED, consequence, fix)] if consequence else []
+    return [Finding(RiskRule.MANIFESTS_OUTDATED, consequence, fix)] if consequence else []

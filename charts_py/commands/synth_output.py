@@ -11,7 +11,7 @@ from charts_py.contract.program.wording import pluralize
 from charts_py.synth.model import Request, SynthResult
 
 if TYPE_CHECKING:
-    from charts_py.validation.finding import Cause, Finding
+    from charts_py.contract.finding import Cause, Finding
 
 
 def exit_code(outcome: SynthResult) -> int:

@@ -2,15 +2,17 @@ import datetime
 from pathlib import Path
 
 from charts_py.commands.synth_output import format_findings, format_text
+from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.synth.model import Request, SynthResult
-from charts_py.validation.finding import Cause, Finding
 
 SERVICE = ObjectId(group="", kind="Service", namespace="novacron", name="novacron-api")
 
 
 def finding(cluster, message="no such port", cause=None):
-    return Finding("port-missing", cluster, SERVICE, "spec.ports[0]", message, cause)
+    return Finding(
+        "port-missing", message, cluster=cluster, object=SERVICE, field="spec.ports[0]", cause=cause
+    )
 
 
 def test_same_finding_in_many_regions_is_printed_once():
@@ -49,7 +51,9 @@ def test_objects_of_a_missing_namespace_share_one_error():
     for namespace, name in (("shop", "a"), ("shop", "b"), ("shop", "c"), ("blog", "a")):
         manifest = {"apiVersion": "v1", "kind": "Secret", "metadata": {"namespace": namespace, "name": name}}
         for cluster in ("lab/east", "lab/west"):
-            findings.append(Finding("namespace-missing", cluster, ObjectId.of(manifest), "", "add it"))
+            findings.append(
+                Finding("namespace-missing", "add it", cluster=cluster, object=ObjectId.of(manifest))
+            )
     assert format_findings(findings).splitlines()[::2] == [
         "namespace-missing: Secret shop/a and 2 other objects (lab/east, lab/west)",
         "namespace-missing: Secret blog/a (lab/east, lab/west)",

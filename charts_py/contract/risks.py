@@ -3,23 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from enum import Enum, IntEnum
-from typing import Final
+from enum import StrEnum
+from typing import Final, Self
+
+from charts_py.contract.finding import Severity
+
+NOTICE, WARNING, DANGER = Severity.NOTICE, Severity.WARNING, Severity.DANGER
 
 
-class Severity(IntEnum):
-    """How much attention a risk needs."""
-
-    NOTICE = 1
-    WARNING = 2
-    DANGER = 3
-
-
-NOTICE, WARNING, DANGER = Severity
-
-
-class RiskRule(Enum):
+class RiskRule(StrEnum):
     """The ID, the highest severity and the description of each risk. An ID never changes."""
+
+    severity: Severity
+    doc: str
 
     ACCESS_CONTROL_WEAKENED = (
         "access-control-weakened",
@@ -414,10 +410,12 @@ class RiskRule(Enum):
         "PostgreSQL would stop accepting writes if one of three zones failed.",
     )
 
-    def __init__(self, id: str, severity: Severity, doc: str) -> None:
-        self.id = id
-        self.severity = severity
-        self.doc = doc
+    def __new__(cls, id: str, severity: Severity, doc: str) -> Self:
+        rule = str.__new__(cls, id)
+        rule._value_ = id
+        rule.severity = severity
+        rule.doc = doc
+        return rule
 
 
-RISK_DOCS: Final[Mapping[str, str]] = {rule.id: rule.doc for rule in RiskRule}
+RISK_DOCS: Final[Mapping[str, str]] = {rule.value: rule.doc for rule in RiskRule}

@@ -1,7 +1,7 @@
 """The data model of a review.
 
 An `ObjectReview` is one object before and after a change, and is the input of the rules. A `Verdict` is the
-result for that object: an `Effect` and any number of `Risk`s. A `Report` collects the verdicts.
+result for that object: an `Effect` and the `Finding` of each risk. A `Report` collects the verdicts.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from functools import cached_property
 from typing import Any, Final, NamedTuple, Protocol
 
 from charts_py.contract.accessors import value_at, walk_mappings
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
-from charts_py.contract.risks import RiskRule, Severity
 from charts_py.inputs.positions import KeyPath
 from charts_py.review.change import Change, Operation
 from charts_py.review.helm_values import with_helm_values
@@ -59,28 +59,6 @@ class Effect(StrEnum):
 
 CONTROLLER_RESTART: Final = "its controller then restarts the pods"
 """The detail of a patch to a custom resource that its controller copies into a pod template."""
-
-
-@dataclass(frozen=True)
-class Risk:
-    """A possible harmful consequence of a change, and how to avoid it."""
-
-    rule: RiskRule
-    consequence: str
-    """What happens, as a clause without a final period."""
-    fix: str
-    """What to do about it, or what to check first."""
-    reduced_severity: Severity | None = None
-    """The severity, if it is lower than the rule's."""
-    fleet_advice: str = ""
-    """The continuation of `fix` that applies only in a fleet repository."""
-
-    @property
-    def severity(self) -> Severity:
-        return self.reduced_severity or self.rule.severity
-
-    def waived(self, expires: str, reason: str) -> Risk:
-        return replace(self, reduced_severity=Severity.NOTICE, fix=f"accepted until {expires}: {reason}")
 
 
 @dataclass(frozen=True)
@@ -179,7 +157,7 @@ class ObjectReview:
     sync_note: SyncNote | None = None
     rotated_fields: frozenset[KeyPath] = frozenset()
     """The fields that get a new random value."""
-    known_risks: tuple[Risk, ...] = ()
+    known_risks: tuple[Finding, ...] = ()
     """The risks that follow from other files of the repository, which the rules cannot see."""
 
     @property
@@ -288,7 +266,7 @@ class Verdict:
     detail: str
     """Details of the effect, such as how many pods restart at a time."""
     changes: tuple[Change, ...]
-    risks: tuple[Risk, ...] = ()
+    risks: tuple[Finding, ...] = ()
     causes: tuple[str, ...] = ()
     """Every source line that contributed, as `file:line:column: path`, or a cause outside the fleet."""
     argocd_clusters: tuple[str, ...] = ()
@@ -319,13 +297,13 @@ class Verdict:
         return tuple(f"{region} (cluster {cluster})" for region, cluster in pairs)
 
     @property
-    def severity(self) -> int:
-        """The severity of its worst risk, or 0."""
-        return max((risk.severity for risk in self.risks), default=0)
+    def severity(self) -> Severity:
+        """The severity of its worst risk."""
+        return max((risk.severity for risk in self.risks), default=Severity.IGNORE)
 
-    def with_risks(self, risks: Iterable[Risk]) -> Verdict:
+    def with_risks(self, risks: Iterable[Finding]) -> Verdict:
         """Return the verdict with further risks, the most severe first."""
-        merged = tuple(sorted((*self.risks, *risks), key=lambda risk: -risk.severity))
+        merged = tuple(sorted((*self.risks, *risks), key=lambda risk: risk.severity, reverse=True))
         return self if merged == self.risks else replace(self, risks=merged)
 
     @cached_property
@@ -397,7 +375,7 @@ class Report:
     chart_updates: Sequence[ChartUpdate] = ()
     other_files: Sequence[OtherFile] = ()
     not_evaluated: Sequence[NotEvaluated] = ()
-    risks: Sequence[Risk] = ()
+    risks: Sequence[Finding] = ()
     """The risks of the whole change, which belong to no single object."""
     base: str = "BASE"
     """The commit that the working tree was compared with."""

@@ -9,11 +9,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest
 from charts_py.inputs.redactor import CleanValues, Redactor
 from charts_py.review.change import Change, changes
 from charts_py.review.effect import EffectPredictor
-from charts_py.review.model import Effect, ManifestLookup, ObjectReview, Removal, Risk, Verdict
+from charts_py.review.model import Effect, ManifestLookup, ObjectReview, Removal, Verdict
 from charts_py.review.risks import RiskFinder
 from charts_py.review.rotations import merely_rotated_fields
 
@@ -28,7 +29,7 @@ def judge_objects(
     predictions = list(_with_deleted_namespaces(predictions, predictor))
     for prediction in predictions:
         risk_finder.add(prediction.review, prediction.effect)
-    groups: dict[tuple[tuple[Risk, ...], object], list[_Prediction]] = {}
+    groups: dict[tuple[tuple[Finding, ...], object], list[_Prediction]] = {}
     for prediction in predictions:
         review, _, fingerprint, effect, detail = prediction
         risks = risk_finder.risks(review, effect)
@@ -65,7 +66,7 @@ def _with_deleted_namespaces(
         yield prediction
 
 
-def _verdict(group: Sequence[_Prediction], risks: tuple[Risk, ...], redactor: Redactor) -> Verdict:
+def _verdict(group: Sequence[_Prediction], risks: tuple[Finding, ...], redactor: Redactor) -> Verdict:
     """Return the verdict without secrets. Rules see the real objects, and reports see only verdicts."""
     first = group[0].review
     old, new = redactor.redact(first.old), redactor.redact(first.new)
@@ -79,7 +80,7 @@ def _verdict(group: Sequence[_Prediction], risks: tuple[Risk, ...], redactor: Re
         effect=group[0].effect,
         detail=hide(group[0].detail),
         changes=changes(old, new) if has_secrets and first.changes else first.changes,
-        risks=tuple(replace(risk, consequence=hide(risk.consequence), fix=hide(risk.fix)) for risk in risks),
+        risks=tuple(replace(risk, problem=hide(risk.problem), fix=hide(risk.fix)) for risk in risks),
         moves=first.moves,
         built_in=first.built_in,
         no_longer_synced=first.no_longer_synced,
@@ -94,12 +95,12 @@ def sort_verdicts(verdicts: Iterable[Verdict]) -> list[Verdict]:
 
     A refused object fails the whole sync, so it comes before all others.
     """
-    effects = list(Effect)
+    effects, severities = list(Effect), list(Severity)
     return sorted(
         verdicts,
         key=lambda each: (
             each.effect is not Effect.REFUSED,
-            -each.severity,
+            -severities.index(each.severity),
             effects.index(each.effect),
             each.built_in,
             str(each.object),

@@ -2,8 +2,8 @@
 
 import pytest
 
+from charts_py.contract.finding import Severity
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.risks import Severity
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.review.fleet.files import review_files
 from charts_py.review.model import Effect
@@ -126,9 +126,9 @@ def test_objects_of_removed_layer_stay_in_the_cluster_and_only_cluster_admin_is_
     ]
     verdicts = review_files(files, lookup, emptied_layers(directory.relative_to(ROOT).as_posix()))
     assert {verdict.effect for verdict in verdicts} == {Effect.LEFT}
-    assert {risk.rule.id for verdict in verdicts for risk in verdict.risks} == {"access-left", "left-running"}
+    assert {risk.rule for verdict in verdicts for risk in verdict.risks} == {"access-left", "left-running"}
     (dangerous,) = (verdict for verdict in verdicts if verdict.severity == Severity.DANGER)
-    assert [risk.consequence for risk in dangerous.risks] == [
+    assert [risk.problem for risk in dangerous.risks] == [
         "the role cluster-admin stays granted to Group novacron-emergency"
     ]
 

@@ -10,15 +10,16 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, Final, NoReturn
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import REGION, Effect, ManifestLookup, ObjectReview, Risk
+from charts_py.review.model import REGION, Effect, ManifestLookup, ObjectReview
 from charts_py.review.region_objects import RegionObjects
 from charts_py.review.rotations import ROTATION_RISK
 from charts_py.review.rule_registry import Event, Rule, rules_for
 from charts_py.review.rules.promotion import DeployedImages
 
-_Step = tuple[Risk, ...] | Rule
+_Step = tuple[Finding, ...] | Rule
 """The risks that a rule finds in every region, or the rule itself if its result depends on the region."""
 
 
@@ -87,7 +88,7 @@ class RiskFinder:
         if self._images is not None:
             self._images.add(review)
 
-    def risks(self, review: ObjectReview, effect: Effect) -> tuple[Risk, ...]:
+    def risks(self, review: ObjectReview, effect: Effect) -> tuple[Finding, ...]:
         """Return the distinct risks of the predicted effect on an object, the most severe first."""
         key = review.content_key, effect
         if key not in self._plans:
@@ -102,4 +103,4 @@ class RiskFinder:
             risks += self._images.risks(review)
         if self._in_fleet and risks:
             risks = [replace(risk, fix=risk.fix + risk.fleet_advice) for risk in risks]
-        return tuple(sorted(dict.fromkeys(risks), key=lambda risk: -risk.severity))
+        return tuple(sorted(dict.fromkeys(risks), key=lambda risk: risk.severity, reverse=True))

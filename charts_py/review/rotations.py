@@ -12,17 +12,18 @@ from typing import TYPE_CHECKING, Any, Final
 
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.objects import is_hook, sync_phases
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.inputs.positions import KeyPath
 from charts_py.renderers.random_marks import PREVIOUS, RANDOM
 from charts_py.review.ignored_differences import covers, matching_rules
-from charts_py.review.model import ObjectReview, Risk
+from charts_py.review.model import ObjectReview
 
 if TYPE_CHECKING:
     from charts_py.renderers.objects import RandomField
 
-ROTATION_RISK: Final = Risk(
+ROTATION_RISK: Final = Finding(
     RiskRule.RANDOM_VALUE_ROTATED,
     "syncs replace values that the chart regenerates each time Argo CD renders it",
     "give them fixed values, or list them in ignoreDifferences with RespectIgnoreDifferences=true",

@@ -20,13 +20,15 @@ from functools import cache
 from types import ModuleType
 from typing import Final, TypeVar
 
+from charts_py.contract.finding import Finding
 from charts_py.review import rules
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import ObjectReview, Risk
+from charts_py.review.model import ObjectReview
 
 _Detector = TypeVar(
     "_Detector",
-    bound=Callable[[ObjectReview], Iterator[Risk]] | Callable[[ObjectReview, ClusterChange], Iterator[Risk]],
+    bound=Callable[[ObjectReview], Iterator[Finding]]
+    | Callable[[ObjectReview, ClusterChange], Iterator[Finding]],
 )
 
 
@@ -41,9 +43,9 @@ class Event(Enum):
 @dataclass(frozen=True)
 class Rule:
     event: Event
-    detect: Callable[..., Iterator[Risk]]
+    detect: Callable[..., Iterator[Finding]]
 
-    def run(self, review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+    def run(self, review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
         if self.detect.__code__.co_argcount == 1:
             return self.detect(review)
         return self.detect(review, cluster)

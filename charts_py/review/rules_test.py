@@ -2,7 +2,8 @@
 
 import pytest
 
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.finding import Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.fleet.files import review_files
 from charts_py.review.model import Effect
 from tests.fakes.manifest_changes import lookup
@@ -63,7 +64,7 @@ HARMLESS = [
 
 @pytest.mark.parametrize(("rule", "kind", "old", "new"), RISKY)
 def test_risky_change_is_reported(rule, kind, old, new):
-    assert rule in {risk.rule.id for risk in verdict(kind, old, new).risks}
+    assert rule in {risk.rule for risk in verdict(kind, old, new).risks}
 
 
 @pytest.mark.parametrize(("kind", "old", "new"), HARMLESS)

@@ -17,7 +17,7 @@ def web(container):
 def test_object_that_changes_differently_in_two_regions_has_its_own_risks_in_each():
     before = {DEV: [web("args: [a]")], PRODUCTION: [web("args: [a]")]}
     after = {DEV: [web("args: [b]")], PRODUCTION: [web("securityContext: {privileged: true}")]}
-    rules = {each.clusters: [risk.rule.id for risk in each.risks] for each in verdicts(before, after)}
+    rules = {each.clusters: [risk.rule for risk in each.risks] for each in verdicts(before, after)}
     assert rules == {("dev/one",): [], ("production/one",): ["pod-nearer-to-node"]}
 
 

@@ -7,9 +7,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import chain
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import find_waiver
-from charts_py.review.model import Risk, Verdict
+from charts_py.review.model import Verdict
 
 
 def waive_risks(verdict: Verdict, waiver_lists: Sequence[Sequence[Waiver]], today: datetime.date) -> Verdict:
@@ -21,7 +22,7 @@ def waive_risks(verdict: Verdict, waiver_lists: Sequence[Sequence[Waiver]], toda
     for risk in verdict.risks:
         matches = []
         for waivers in waiver_lists:
-            if waiver := find_waiver(waivers, risk.rule.id, str(verdict.object), today=today):
+            if waiver := find_waiver(waivers, risk.rule, str(verdict.object), today=today):
                 matches.append(waiver)
 
         if matches and len(matches) == len(waiver_lists):
@@ -31,10 +32,12 @@ def waive_risks(verdict: Verdict, waiver_lists: Sequence[Sequence[Waiver]], toda
             risk = replace(risk, consequence=f"{risk.consequence} (its waiver expired on {expired.expires})")
         risks.append(risk)
 
-    risks.sort(key=lambda risk: -risk.severity)
+    risks.sort(key=lambda risk: risk.severity, reverse=True)
     return replace(verdict, risks=tuple(risks))
 
 
-def _expired(waivers: Iterable[Waiver], risk: Risk, verdict: Verdict, today: datetime.date) -> Waiver | None:
+def _expired(
+    waivers: Iterable[Waiver], risk: Finding, verdict: Verdict, today: datetime.date
+) -> Waiver | None:
     matching = (each for each in waivers if each.matches(risk.rule.id, str(verdict.object)))
     return next((each for each in matching if each.is_expired(today)), None)

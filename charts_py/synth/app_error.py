@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from charts_py.causes.app_sources import Line
+from charts_py.contract.finding import called_from
 from charts_py.contract.region import Region
 from charts_py.fleet.problem import FleetError, Problem
-from charts_py.validation.finding import called_from
 
 
 class AppError(FleetError):

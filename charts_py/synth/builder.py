@@ -14,6 +14,7 @@ from charts_py.causes.app_sources import AppSource, source_of
 from charts_py.causes.attribution import PlacedObject, app_sources, charts_of, with_app_cause
 from charts_py.charts.manifests import HelmCall, synthesize
 from charts_py.charts.region import ArgoCdChart, RegionApp, empty_app, rules_of
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
@@ -40,7 +41,6 @@ from charts_py.synth.user_app import AppOutput, UserApp
 from charts_py.synth.volume_policy import with_final_volume_policy
 from charts_py.validation.checks.custom_rules import custom_findings
 from charts_py.validation.checks.rule import Problem
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas.check import SchemaCheck
 
 _SWITCH_INTERVAL_SECONDS: Final = 0.0002

@@ -8,10 +8,10 @@ import msgspec
 
 from charts_py.causes.attribution import changed_fields
 from charts_py.charts.manifests import Synthesized
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.synth.placement import is_built_in
 from charts_py.validation.checks.registry import NOT_DETERMINISTIC
-from charts_py.validation.finding import Finding
 
 AppObjects = Mapping[str, Manifest]
 """What the app created or changed in one region, by construct path."""
@@ -39,7 +39,13 @@ def differences(cluster: str, first: AppObjects, second: AppObjects) -> Iterator
             fields = [_find_reordered_mapping(first[path], second[path])]
             problem = "the order of keys differs between two runs"
         for field in fields:
-            yield Finding(NOT_DETERMINISTIC, cluster, ObjectId.of(manifest), field, f"{problem}, {advice}")
+            yield Finding(
+                NOT_DETERMINISTIC,
+                f"{problem}, {advice}",
+                cluster=cluster,
+                object=ObjectId.of(manifest),
+                field=field,
+            )
 
 
 def _find_reordered_mapping(first: object, second: object, field: str = "") -> str:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from charts_py.causes.attribution import with_app_cause
 from charts_py.contract import names
 from charts_py.contract.argocd import objects as argo
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.program.workers import parallel_map
@@ -43,7 +44,6 @@ from charts_py.synth.removals import Removals, find_removals, refuse_stranded_ob
 from charts_py.synth.session import BuildSession
 from charts_py.synth.shared_clusters import built_neighbors, with_neighbors
 from charts_py.validation.checks import standbys, synced_objects, waivers
-from charts_py.validation.finding import Finding
 
 if TYPE_CHECKING:
     from charts_py.charts.manifests import HelmCall

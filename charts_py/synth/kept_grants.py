@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from charts_py.contract import names
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
@@ -24,7 +25,6 @@ from charts_py.output.file_names import file_name
 from charts_py.resources.additions import is_deleted_by_patch
 from charts_py.synth.grant_history import CommittedGrant, GrantFile, GrantHistory
 from charts_py.validation.checks.patches import UNMATCHED
-from charts_py.validation.finding import Finding
 
 if TYPE_CHECKING:
     from charts_py.synth.builder import BuildResult

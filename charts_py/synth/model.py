@@ -12,10 +12,10 @@ from charts_py.contract.waivers import utc_today
 
 if TYPE_CHECKING:
     from charts_py.charts.manifests import HelmCall
+    from charts_py.contract.finding import Finding
     from charts_py.contract.settings.waiver import Waiver
     from charts_py.fleet.problem import Problem
     from charts_py.output.write_plan import Difference, WritePlan
-    from charts_py.validation.finding import Finding
 
 PlanReviewer = Callable[[Path, Sequence["WritePlan"]], list[str]]
 """Returns warnings about the files that a run is about to write in a repository."""

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from charts_py.causes.patch_lines import with_patch_cause
 from charts_py.contract import names
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import USER_COMPONENT
@@ -20,7 +21,6 @@ from charts_py.resources import region_layers
 from charts_py.resources.additions import is_omitted, with_additions
 from charts_py.resources.patch import patched
 from charts_py.synth.region_build import region_findings
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas.check import SchemaCheck
 
 if TYPE_CHECKING:

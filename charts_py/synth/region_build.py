@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from charts_py.causes.attribution import with_app_cause, with_app_causes
 from charts_py.charts.startup import is_cdk8s_loaded
 from charts_py.contract import names, path_checks
+from charts_py.contract.finding import Finding
 from charts_py.contract.program.workers import parallel_map
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP, GENERATED
@@ -21,7 +22,7 @@ from charts_py.synth.progress import Progress
 from charts_py.synth.second_build import SecondBuild
 from charts_py.validation.checks import registry, severity, synced_objects
 from charts_py.validation.checks.memo import Memo
-from charts_py.validation.finding import Finding
+from charts_py.validation.checks.rule import to_finding
 from charts_py.validation.schemas.check import SchemaCheck
 
 if TYPE_CHECKING:
@@ -157,14 +158,14 @@ def region_findings(
     ]
     findings = [finding for finding in findings if not _is_about_custom_rule(finding, built)]
     for problem in built.ignored_dependencies:
-        findings.append(Finding(registry.DEPENDENCY_IGNORED, region.path, *problem))
+        findings.append(to_finding(registry.DEPENDENCY_IGNORED, region.path, problem))
     findings = [replace(finding, chart=built.charts.get(finding.object, "")) for finding in findings]
     own_objects = user_objects(region) | built.created
     if findings and region.runtime and not _has_core_workloads(built):
         findings = [
             finding
             if finding.object in own_objects
-            else replace(finding, message=f"{finding.message} {_NO_RUNTIME}")
+            else replace(finding, problem=f"{finding.message} {_NO_RUNTIME}", fix="")
             for finding in findings
         ]
     return severity.assign_severity(findings, region.checks, own_objects)

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.synth.warning_text import without_positions
-from charts_py.validation.finding import Finding
 from charts_py.validation.warning_summary import count_distinct, summary_lines, warning_lines
 
 MAX_LINES: Final = 3

@@ -1,8 +1,8 @@
 import itertools
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.synth.run_warnings import RunWarnings
-from charts_py.validation.finding import Finding
 
 
 def test_summary_has_at_most_three_lines_and_says_if_it_omits_a_warning():
@@ -20,7 +20,7 @@ def test_summary_has_at_most_three_lines_and_says_if_it_omits_a_warning():
 
 def findings(*names):
     services = [ObjectId(group="", kind="Service", namespace="shop", name=name) for name in names]
-    return [Finding("port-missing", "lab/east", service, "", "add it") for service in services]
+    return [Finding("port-missing", "add it", cluster="lab/east", object=service) for service in services]
 
 
 def test_new_warning_stays_ahead_of_older_ones_whose_lines_have_moved():
@@ -45,7 +45,7 @@ def test_new_finding_is_named_and_omitted_findings_are_counted():
 
 def test_data_without_a_copy_is_named_before_the_other_findings():
     cluster = ObjectId(group="postgresql.cnpg.io", kind="Cluster", namespace="shop", name="data")
-    missing = Finding("postgresql-standby-missing", "lab/east", cluster, "", "add a standby")
+    missing = Finding("postgresql-standby-missing", "add a standby", cluster="lab/east", object=cluster)
     first, others = RunWarnings(findings=[*findings("a", "b"), missing]).summary({})
     assert "shop/data: add a standby" in first
     assert others.startswith("2 findings")

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from charts_py.charts.startup import is_cdk8s_loaded, starting_cdk8s
+from charts_py.contract.finding import Finding
 from charts_py.contract.region import Region
 from charts_py.contract.repository import SCHEMAS
 from charts_py.contract.settings.environment import Environment
@@ -18,7 +19,6 @@ from charts_py.synth.regions import prepare_region
 from charts_py.validation.checks import registry
 from charts_py.validation.checks.argocd_view import Files
 from charts_py.validation.checks.memo import Memo
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas.check import SchemaCheck
 
 if TYPE_CHECKING:

@@ -11,6 +11,7 @@ from charts_py.causes.attribution import with_app_cause
 from charts_py.contract import names
 from charts_py.contract.argocd.objects import is_crd
 from charts_py.contract.external import ExternalObject
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import GENERATED
@@ -27,7 +28,6 @@ from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from charts_py.resources.prerequisites.externals import externals
 from charts_py.validation.checks import registry, severity
 from charts_py.validation.checks.rules.uniqueness import duplicate_object
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas.check import RULE, RULE_MISSING, SchemaCheck
 
 if TYPE_CHECKING:
@@ -129,7 +129,7 @@ def _duplicates(region: Region, own: set[ObjectId], neighbors: NeighborObjects) 
         duplicates |= own.intersection(map(ObjectId.of, manifests))
 
     for identity in sorted(duplicates):
-        yield Finding(duplicate_object.id, region.path, identity, "", message)
+        yield Finding(duplicate_object.id, message, cluster=region.path, object=identity)
 
 
 def check_shared_add_ons(sources: Sequence[FleetSource]) -> None:

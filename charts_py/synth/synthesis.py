@@ -11,6 +11,7 @@ from typing import Final
 from charts_py.causes.findings import with_causes
 from charts_py.causes.fleet_overrides import FleetOverrides
 from charts_py.contract import path_checks
+from charts_py.contract.finding import Finding
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP, ARGOCD, GENERATED, HELM_RECORD_SUFFIX
 from charts_py.contract.settings.environment import Environment
@@ -55,7 +56,6 @@ from charts_py.synth.shared_clusters import check_shared_add_ons, shares_a_clust
 from charts_py.synth.team_image_warnings import team_image_warnings
 from charts_py.synth.unpinned_charts import unpinned_chart_warnings
 from charts_py.validation.checks.waivers import expiry_warnings, tolerated_expiries
-from charts_py.validation.finding import Finding
 from charts_py.validation.warnings import find_images, has_self_signed_agents, image_warnings, store_facts
 
 

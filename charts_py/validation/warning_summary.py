@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from charts_py.validation.finding import Finding, called_from
+from charts_py.contract.finding import Finding, called_from
 
 _MAX_RULES: Final = 3
 

@@ -1,11 +1,13 @@
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
-from charts_py.validation.finding import Finding
 from charts_py.validation.warning_summary import summary_lines, warning_lines
 
 
 def findings(chart, rule, count, cluster="lab/a"):
     identities = (ObjectId(group="", kind="Pod", namespace=chart, name=f"p{n}") for n in range(count))
-    return [Finding(rule, cluster, identity, "", "message", chart=chart) for identity in identities]
+    return [
+        Finding(rule, "message", cluster=cluster, object=identity, chart=chart) for identity in identities
+    ]
 
 
 def test_single_finding_is_listed_once_for_all_regions_and_only_the_full_list_has_advice():

@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP
 from charts_py.fleet.read import read_fleet
@@ -15,7 +16,6 @@ from charts_py.synth.region_build import RegionResult, region_findings
 from charts_py.synth.session import BuildSession
 from charts_py.validation.checks.argocd_view import Files, index_directories
 from charts_py.validation.checks.registry import argocd_instances
-from charts_py.validation.finding import Finding
 
 if TYPE_CHECKING:
     from charts_py.synth.builder import BuildResult

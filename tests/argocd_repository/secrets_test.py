@@ -7,10 +7,10 @@ import string
 import pytest
 import yaml
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.risks import RiskRule
 from charts_py.review import risks
-from charts_py.review.model import Risk
 from charts_py.review.rule_registry import Rule
 from tests.argocd_repository.manifests import application, deployment
 
@@ -128,7 +128,7 @@ def test_no_error_quotes_a_secret_that_is_invalid_yaml(repository, secrets, caps
 
 def test_risk_that_quotes_a_secret_is_redacted(repository, monkeypatch):
     def careless_rule(review):
-        yield Risk(RiskRule.SECRET_IN_GIT, f"it has {review.new['stringData']['DB']}", "see a://b:other@c")
+        yield Finding(RiskRule.SECRET_IN_GIT, f"it has {review.new['stringData']['DB']}", "see a://b:other@c")
 
     monkeypatch.setattr(risks, "rules_for", lambda event: [Rule(event, careless_rule)])
     report = json.dumps(

@@ -5,12 +5,12 @@ from __future__ import annotations
 import copy
 from typing import NamedTuple
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.validation.checks import registry
 from charts_py.validation.checks.conftest import set_field
 from charts_py.validation.checks.refusals import is_refusal
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas.check import SchemaCheck
 from tests.fakes.mutated_objects import common_objects
 

@@ -187,4 +187,4 @@ def reported_risks(kind, name, path, value, before=None):
     else:
         files = [changed_file(kind, name, path, value, before)]
         destinations = emptied_layers(layer_of(files[0])) if value is LAYER_REMOVED else Destinations()
-    return {risk.rule.id for verdict in review_files(files, lookup, destinations) for risk in verdict.risks}
+    return {risk.rule for verdict in review_files(files, lookup, destinations) for risk in verdict.risks}

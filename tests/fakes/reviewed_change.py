@@ -79,4 +79,4 @@ def risks(before, after, kind=None, destinations=None):
 
 def ratings(*arguments, **options):
     """Return the risks as a set of strings such as `danger policy-removed`."""
-    return {f"{risk.severity.name.lower()} {risk.rule.id}" for risk in risks(*arguments, **options)}
+    return {f"{risk.severity.name.lower()} {risk.rule}" for risk in risks(*arguments, **options)}

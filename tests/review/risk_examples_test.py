@@ -91,7 +91,7 @@ def narrow_a_generated_project(_):
     old = path.read_bytes()
     new = old.replace(b"kind: Deployment", b"kind: ReplicaSet")
     (project,) = review_files([ChangedFile(path=path.relative_to(ROOT).as_posix(), old=old, new=new)], lookup)
-    return {f"{risk.severity.name.lower()} {risk.rule.id}" for risk in project.risks}
+    return {f"{risk.severity.name.lower()} {risk.rule}" for risk in project.risks}
 
 
 def change_the_storage_class_of_prometheus(_):
@@ -154,7 +154,7 @@ def test_fleet_example_triggers_its_risk(rule, tmp_path):
 
 def test_every_risk_id_has_an_example():
     covered = {*CASES, *map(risk_id, EXAMPLES), *map(risk_id, FLEET_EXAMPLES), *(rule for rule, *_ in RISKY)}
-    assert covered == {rule.id for rule in RiskRule}
+    assert covered == set(RiskRule)
 
 
 def review_all_examples(new_directory):

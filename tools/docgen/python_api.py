@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from functools import cache
 from typing import Any, Final
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.region import FleetRegion, Region
 from charts_py.contract.schema.json_schema import field_types, strip_optional
 from charts_py.contract.schema.setting import setting_info, setting_keys
@@ -27,6 +28,8 @@ the constructor of its base class. For a walkthrough of `charts_py`, see
 
 _SECTION: Final = re.compile(r"^(Args|Attributes|Returns|Yields|Raises|Examples?):\n((?:(?: .*)?\n)*)", re.M)
 _PACKAGES: Final = ("charts_py", "dwcp_runtime")
+_FINDING_ATTRIBUTES: Final = ("rule", "cluster", "object", "field", "message", "cause", "severity", "chart")
+"""Its other attributes are internal, and most rules leave them empty."""
 
 
 def page() -> str:
@@ -158,6 +161,8 @@ def _class(cls: type) -> Iterator[str]:
         for each in public
         if each not in methods
     ]
+    if cls is Finding:
+        rows = [row for row in rows if row[0].strip("`") in _FINDING_ATTRIBUTES]
     if rows:
         yield markdown.table(("Attribute", "Type", "Description"), rows)
     for method in methods:

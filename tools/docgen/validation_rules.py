@@ -40,7 +40,7 @@ def page() -> str:
         )
         for rule, doc in sorted(RULE_DOCS.items())
     )
-    risks = ((f"`{risk.id}`", risk.severity.name.lower(), markdown.text(risk.doc)) for risk in RiskRule)
+    risks = ((f"`{risk}`", risk.severity.name.lower(), markdown.text(risk.doc)) for risk in RiskRule)
     return markdown.page(
         "Validation rules",
         "charts_py/validation/checks/ and charts_py/contract/risks.py",

@@ -10,15 +10,15 @@ from charts_py.argocd_repository.step5_objects.cluster_roots import roots_by_nam
 from charts_py.argocd_repository.step5_objects.placement import OFTEN_REPEATED, PlacedManifest
 from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.argocd.objects import sync_phases
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.region import Region
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.renderers.random_marks import RANDOM
 from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.breakage.server_side import server_side_risks
-from charts_py.review.model import Risk
 
 
-def handover_refusals(old: PlacedManifest | None, new: PlacedManifest | None) -> list[Risk]:
+def handover_refusals(old: PlacedManifest | None, new: PlacedManifest | None) -> list[Finding]:
     if old is None or new is None or old.application is None or new.application is None:
         return []
     if old.application.name == new.application.name:
@@ -28,7 +28,7 @@ def handover_refusals(old: PlacedManifest | None, new: PlacedManifest | None) ->
     return server_side_risks([new.manifest], ValidationContext(schema_version=Region.kubernetes))
 
 
-def sharing_risks(old: Sequence[PlacedManifest], new: Sequence[PlacedManifest]) -> list[Risk]:
+def sharing_risks(old: Sequence[PlacedManifest], new: Sequence[PlacedManifest]) -> list[Finding]:
     """Report an object that gains a further owner, given all its definitions in each revision."""
     owners = _owners(new)
     if len(owners) < 2 or len(owners) <= len(_owners(old)):
@@ -39,7 +39,7 @@ def sharing_risks(old: Sequence[PlacedManifest], new: Sequence[PlacedManifest]) 
         return []  # The real names can differ.
 
     fix = "change its name or namespace, or keep it in only one Application"
-    severity = None
+    severity = Severity.DANGER
     if first.identity.kind in OFTEN_REPEATED and all(each.manifest == first.manifest for each in new):
         severity = Severity.WARNING
 
@@ -51,7 +51,7 @@ def sharing_risks(old: Sequence[PlacedManifest], new: Sequence[PlacedManifest]) 
 
     names = " and ".join(sorted(owner.name for owner in owners))
     consequence = f"the Applications {names} each sync it, so one can overwrite or prune it for the other"
-    return [Risk(RiskRule.OBJECT_SHARED, consequence, fix, severity)]
+    return [Finding(RiskRule.OBJECT_SHARED, consequence, fix, severity=severity)]
 
 
 def _owners(definitions: Sequence[PlacedManifest]) -> list[DiscoveredApplication]:

@@ -10,11 +10,12 @@ from charts_py.application_sets.generators import MAIN_BRANCHES
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.argocd_repository.validation.application_checks import ApplicationFinding, check_applications
 from charts_py.contract.accessors import text
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.review.breakage.rating import finding_risk, most_severe
-from charts_py.review.model import APPLICATIONS, PROJECT, Effect, ObjectReview, Risk
+from charts_py.review.model import APPLICATIONS, PROJECT, Effect, ObjectReview
 from charts_py.validation.checks.refusals import REFUSAL_RULES
 
 _Key = tuple[str, ObjectId]
@@ -24,7 +25,7 @@ _ALLOWED_REPOSITORIES: Final = re.compile(r" allows .*, not ")
 
 def project_risks(
     placement: ClusterPlacement, reviews: Sequence[ObjectReview], untouched: Sequence[PlacedManifest]
-) -> dict[_Key, list[Risk]]:
+) -> dict[_Key, list[Finding]]:
     """Return the risks by the changed object that causes them."""
     if all(
         review.updated and not review.is_a(PROJECT, *APPLICATIONS) and not review.layers for review in reviews
@@ -32,7 +33,7 @@ def project_risks(
         return {}
 
     changed = {(review.cluster, review.object): review for review in reviews}
-    risks: dict[_Key, list[Risk]] = {}
+    risks: dict[_Key, list[Finding]] = {}
     for result in _new_findings(placement, untouched):
         culprit = _culprit(result, changed)
         if culprit is None:
@@ -108,7 +109,7 @@ def _culprit(result: ApplicationFinding, changed: Mapping[_Key, ObjectReview]) -
     return own_objects[0] if own_objects else None
 
 
-def _deleted_project_risks(placement: ClusterPlacement, review: ObjectReview) -> Iterator[Risk]:
+def _deleted_project_risks(placement: ClusterPlacement, review: ObjectReview) -> Iterator[Finding]:
     name = review.object.name
     after = placement.revisions[-1]
     is_pruned = review.removal is not None and review.removal.effect is Effect.PRUNED
@@ -118,7 +119,7 @@ def _deleted_project_risks(placement: ClusterPlacement, review: ObjectReview) ->
     for application in after.applications:
         is_member = text(application.manifest, "spec", "project") == name
         if is_member and placement.instance_of(application) == review.cluster:
-            yield Risk(
+            yield Finding(
                 RiskRule.REFERENCE_BROKEN,
                 f"Argo CD stops syncing the Application {application.name}, which still uses it",
                 "move the Application to another project first",

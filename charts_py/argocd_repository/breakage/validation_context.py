@@ -9,13 +9,13 @@ from functools import cache, partial
 from charts_py.argocd_repository.revision import RepositoryRevision
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.contract.external import ExternalObject
+from charts_py.contract.finding import Finding
 from charts_py.contract.region import Region
 from charts_py.contract.schema.patterns import KUBERNETES
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.resources.argocd.applications import CREATE_NAMESPACE
 from charts_py.review.breakage.context import ValidationContext
-from charts_py.validation.finding import Finding
 
 
 def validation_context(

@@ -13,10 +13,10 @@ from charts_py.argocd_repository.revision import RepositoryRevision
 from charts_py.argocd_repository.step1_git_tree.manifest_files import ObjectDocument
 from charts_py.argocd_repository.step1_git_tree.snapshot import ancestors
 from charts_py.argocd_repository.step5_objects.placement import PlacedManifest
+from charts_py.contract.finding import Cause
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.text_encoding import decode
 from charts_py.review.change import Change
-from charts_py.validation.finding import Cause
 from charts_py.validation.schemas.check import field_name
 
 _MAX_CAUSES: Final = 5

@@ -11,10 +11,11 @@ from charts_py.argocd_repository.step1_git_tree.contents import Contents
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement
 from charts_py.argocd_repository.step5_objects.selection import Selection
 from charts_py.contract.accessors import entries, text
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.image_reference import Image
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.inputs.kustomizations import FILE_NAMES
-from charts_py.review.model import ChartUpdate, Report, Risk
+from charts_py.review.model import ChartUpdate, Report
 
 _FILES: Final = ("Chart.yaml", "requirements.yaml", *FILE_NAMES)
 
@@ -27,7 +28,9 @@ def with_chart_updates(report: Report, selection: Selection, placement: ClusterP
         if old.major is not None and new.major is not None and new.major > old.major:
             consequence = f"{old.tag} to {new.tag} is a major upgrade of the chart {new.name}"
             notices.append(
-                Risk(RiskRule.MAJOR_VERSION, consequence, "read the upgrade notes", Severity.NOTICE)
+                Finding(
+                    RiskRule.MAJOR_VERSION, consequence, "read the upgrade notes", severity=Severity.NOTICE
+                )
             )
     return replace(report, chart_updates=updates, risks=[*report.risks, *dict.fromkeys(notices)])
 

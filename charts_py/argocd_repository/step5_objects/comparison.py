@@ -19,12 +19,13 @@ from charts_py.argocd_repository.step5_objects.removal import ORPHANED, RemovalP
 from charts_py.argocd_repository.step5_objects.selection import Selection
 from charts_py.argocd_repository.step5_objects.synced_applications import SyncedApplications
 from charts_py.argocd_repository.validation.levels import secret_level
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.inputs.positions import KeyPath
 from charts_py.review.change import changes
-from charts_py.review.model import APPLICATIONS, Effect, ObjectReview, Risk, Verdict
+from charts_py.review.model import APPLICATIONS, Effect, ObjectReview, Verdict
 from charts_py.review.region_objects import RegionObjects
 from charts_py.review.review import VersionPairs, judge_objects
 from charts_py.review.rotations import ROTATION_RISK, rotated_fields, with_previous_values
@@ -159,7 +160,7 @@ class ObjectComparison:
             lines += self._causes.of_change(entry.pair.old, entry.pair.new, entry.review.changes)
         return tuple(dict.fromkeys(lines))
 
-    def _applies(self, risk: Risk, entries: Sequence[_ChangedObject]) -> bool:
+    def _applies(self, risk: Finding, entries: Sequence[_ChangedObject]) -> bool:
         """Return False for a risk that the sources disprove. The rules see only the object itself."""
         objects = [entry.pair.latest for entry in entries]
         if risk.rule is RiskRule.SECRET_IN_GIT:
@@ -184,7 +185,7 @@ class ObjectComparison:
 
         placed = pair.latest
         removal = None
-        risks: tuple[Risk, ...] = ()
+        risks: tuple[Finding, ...] = ()
         if pair.new is None and placed.generated is not None:
             removal = self._removals.application_outcome(placed.generated)
         elif pair.new is None and placed.application is not None:

@@ -10,10 +10,11 @@ from charts_py.contract.accessors import text
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.argocd import pruning
 from charts_py.contract.deletion_protection import holds_data
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.review.breakage.controllers import is_run_by_operator
-from charts_py.review.model import Effect, ObjectReview, Removal, Risk
+from charts_py.review.model import Effect, ObjectReview, Removal
 from charts_py.review.rules.applications import delete_hook_risks, emptied_risks
 
 ORPHANED: Final = Removal(Effect.LEFT)
@@ -45,7 +46,7 @@ class RemovalPredictor:
             return ORPHANED
         return self._after_sync(successor, manifest)
 
-    def risks(self, application: DiscoveredApplication, manifest: Manifest) -> tuple[Risk, ...]:
+    def risks(self, application: DiscoveredApplication, manifest: Manifest) -> tuple[Finding, ...]:
         """Return the risks of a removal that follow from what happens to the whole Application."""
         successor = self._successors.get(self._placement.key(application))
         if successor is None:

@@ -12,8 +12,8 @@ from charts_py.argocd_repository.step5_objects.selection import Selection
 from charts_py.argocd_repository.step6_accounting import notes, suggestions
 from charts_py.argocd_repository.step6_accounting.file_states import Evidence, decide
 from charts_py.argocd_repository.waivers import waiver_of_entry
+from charts_py.contract.finding import Severity
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.risks import Severity
 from charts_py.contract.waivers import utc_today
 from charts_py.review.model import NotEvaluated, OtherFile, Report, Verdict
 from charts_py.review.waivers import waive_risks

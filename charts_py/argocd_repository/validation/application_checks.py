@@ -18,15 +18,15 @@ from charts_py.argocd_repository.step3_applications.applications import (
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.contract.accessors import mapping, mappings, text, texts, walk
 from charts_py.contract.argocd.objects import sync_phases
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.text_encoding import decode
 from charts_py.review.breakage.substitutions import has_substitution
 from charts_py.validation.checks import argocd_view, registry
-from charts_py.validation.checks.rule import Rule
+from charts_py.validation.checks.rule import Rule, to_finding
 from charts_py.validation.checks.rules import argocd
-from charts_py.validation.finding import Finding
 
 _RULES: Final = (
     *(argocd.destination_ambiguous, argocd.source_not_allowed),
@@ -116,9 +116,11 @@ class _InstanceChecker:
         for rule in _RULES:
             for problem in rule.check(view):
                 if rule is argocd.destination_ambiguous or not self._may_be_extended(application, rule):
-                    findings.append(Finding(rule.id, self._instance, *problem))
+                    findings.append(to_finding(rule.id, self._instance, problem))
         for rule_id, field, message in _problems(application, self._revision, project):
-            findings.append(Finding(rule_id, self._instance, application.owner, field, message))
+            findings.append(
+                Finding(rule_id, message, cluster=self._instance, object=application.owner, field=field)
+            )
 
         for finding in findings:
             if not has_substitution(finding.message.replace(application.name, "", 1)):
@@ -135,7 +137,13 @@ class _InstanceChecker:
                     "refuses. Make the name in its template unique."
                 )
                 field = "spec.template.metadata.name"
-                finding = Finding(registry.APPLICATION_REPEATED, self._instance, first.owner, field, message)
+                finding = Finding(
+                    registry.APPLICATION_REPEATED,
+                    message,
+                    cluster=self._instance,
+                    object=first.owner,
+                    field=field,
+                )
                 yield ApplicationFinding(finding, self._placed(first.definition), first)
 
     def _project_of(self, application: DiscoveredApplication) -> PlacedManifest | None:

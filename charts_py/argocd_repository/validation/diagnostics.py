@@ -6,10 +6,10 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from charts_py.contract.finding import Cause
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.settings.checks import Level
-from charts_py.validation.finding import Cause
 from charts_py.validation.schemas.check import RULE
 
 _PAIRWISE_RULES: Final = ("backup-minutes-collide",)

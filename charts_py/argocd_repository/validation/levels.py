@@ -10,11 +10,11 @@ from collections.abc import Iterable
 from typing import Final
 
 from charts_py.argocd_repository.step5_objects.placement import PlacedManifest
+from charts_py.contract.finding import Finding
 from charts_py.contract.settings.checks import Level
 from charts_py.inputs.credential_patterns import is_credential
 from charts_py.validation.checks.refusals import is_about_port_number, is_refusal
 from charts_py.validation.checks.rules import credentials
-from charts_py.validation.finding import Finding
 
 _MIN_SEARCHED_LENGTH: Final = 6
 """A shorter value of a rendered Secret can occur in its source files by chance."""

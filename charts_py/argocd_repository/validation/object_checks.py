@@ -11,13 +11,13 @@ from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement
 from charts_py.argocd_repository.validation import application_checks, levels
 from charts_py.argocd_repository.validation.diagnostics import Diagnostic
 from charts_py.contract.external import ExternalObject
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.settings.checks import Level
 from charts_py.resources.argocd.applications import CREATE_NAMESPACE
 from charts_py.validation.checks import registry
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas.check import CRD_KIND, RULE, RULE_MISSING, SchemaCheck
 
 _INVALID_SECRET_VALUE: Final = "each value must be a string, and in data it must be encoded in base64."
@@ -96,7 +96,9 @@ class _Checker:
             f"{problem}, so one definition overwrites the other. Remove one, or pass --cluster if they "
             "belong to different clusters."
         )
-        finding = Finding("duplicate-object", other.cluster, other.identity, "metadata.name", message)
+        finding = Finding(
+            "duplicate-object", message, cluster=other.cluster, object=other.identity, field="metadata.name"
+        )
         return self.diagnostic(finding, other)
 
     def diagnostic(self, finding: Finding, placed: PlacedManifest) -> Diagnostic:

@@ -21,6 +21,7 @@ from charts_py.argocd_repository.validation.diagnostics import Diagnostic, Valid
 from charts_py.argocd_repository.validation.object_checks import object_diagnostics
 from charts_py.argocd_repository.validation.unused_files import is_unused
 from charts_py.contract.argocd.objects import is_delete_hook, sync_phases
+from charts_py.contract.finding import Cause
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.settings.checks import Level
@@ -30,7 +31,6 @@ from charts_py.renderers.cache import Cache
 from charts_py.validation.checks import registry
 from charts_py.validation.checks.rules.credentials import secret_in_plain_text
 from charts_py.validation.checks.waivers import Subject, waiver_findings
-from charts_py.validation.finding import Cause
 from charts_py.validation.schemas.check import SchemaCheck
 
 STYLE_RULES: Final = frozenset(

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from charts_py.contract.external import ExternalObject
+    from charts_py.contract.finding import Finding
     from charts_py.contract.manifest import ObjectId
-    from charts_py.validation.finding import Finding
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 from charts_py.contract.accessors import text
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.external import ExternalObject
+from charts_py.contract.finding import Finding
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
@@ -21,7 +22,6 @@ from charts_py.validation.checks import registry
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.memo import Memo
 from charts_py.validation.checks.rule import Rule, RuleSeverity
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas import bundled
 from charts_py.validation.schemas.check import RULE_MISSING, SchemaCheck
 from charts_py.validation.schemas.structural import SchemaError
@@ -110,7 +110,7 @@ class RevisionView(ClusterView):
     def faults(self, rules: Iterable[Rule]) -> Iterator[Fault]:
         for rule in rules:
             for owner, field, message in rule.check(self):
-                yield Fault(Finding(rule.id, "", owner, field, message), self._targets.get(message))
+                yield Fault(Finding(rule.id, message, object=owner, field=field), self._targets.get(message))
 
 
 def named_references(manifest: Manifest | None) -> set[ObjectId]:
@@ -210,7 +210,7 @@ def _check_all_fields(objects: Objects, crds: Sequence[Manifest], version: str) 
         findings = _schema_check().run("", version, manifests)
     except SchemaError as error:
         message = f"its fields were not validated, because {error}. Correct the CRD."
-        yield from (Finding(RULE_MISSING, "", identity, "kind", message) for identity in objects)
+        yield from (Finding(RULE_MISSING, message, object=identity, field="kind") for identity in objects)
         return
 
     for finding in findings:
@@ -222,7 +222,7 @@ def _check_all_fields(objects: Objects, crds: Sequence[Manifest], version: str) 
         elif is_built_in(identity.group) or identity.group == "extensions":
             kind = f"{objects[identity]['apiVersion']} {identity.kind}"
             message = f"Kubernetes {version} does not serve {kind}. Correct apiVersion and kind."
-            yield replace(finding, field="apiVersion", message=message)
+            yield replace(finding, field="apiVersion", problem=message)
         else:
             yield from _check_metadata(identity, objects[identity], version)
 
@@ -231,7 +231,7 @@ def _check_metadata(identity: ObjectId, manifest: Manifest, version: str) -> Ite
     """Check an object without a schema. The `metadata` of every kind has the same fields as a ConfigMap's."""
     stand_in = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": manifest["metadata"]}
     for finding in _schema_check().run("", version, _schema_check().drop_unset_nulls(version, [stand_in])):
-        yield replace(finding, object=identity, message=finding.message.replace("v1 ConfigMap", "ObjectMeta"))
+        yield replace(finding, object=identity, problem=finding.problem.replace("v1 ConfigMap", "ObjectMeta"))
 
 
 def crds_by_kind(view: ClusterView) -> dict[tuple[str, str], ObjectId]:

@@ -7,17 +7,17 @@ from dataclasses import replace
 from typing import Final
 
 from charts_py.contract.accessors import mapping, walk
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.kinds import is_built_in, is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import pluralize
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.breakage.controllers import may_create, text_values
 from charts_py.review.breakage.culprits import CulpritFinder
 from charts_py.review.breakage.findings import Fault, ValidatedChange, crds_by_kind, named_references
 from charts_py.review.breakage.substitutions import has_substitution
-from charts_py.review.model import ObjectReview, Risk
+from charts_py.review.model import ObjectReview
 from charts_py.validation.checks.refusals import REFUSAL_RULES, is_about_port_number, is_refusal
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas.check import RULE, RULE_MISSING, is_about_type
 
 _CONFLICTS: Final = ("quota-too-small", "secret-made-twice", "scale-target-shared", "pdb-overlap")
@@ -38,10 +38,10 @@ _MAX_RISKS_PER_OBJECT: Final = 5
 _SENTENCE_END: Final = re.compile(r"\. (?=[A-Z])")
 
 
-def risks_by_culprit(change: ValidatedChange) -> dict[ObjectId, list[Risk]]:
+def risks_by_culprit(change: ValidatedChange) -> dict[ObjectId, list[Finding]]:
     culprits = CulpritFinder(change)
     rater = _Rater(change, culprits)
-    risks: dict[ObjectId, list[Risk]] = {}
+    risks: dict[ObjectId, list[Finding]] = {}
     for fault in change.new_faults():
         culprit = change.changed[culprits.culprit(fault)]
         risk = rater.rate(fault, culprit)
@@ -50,21 +50,21 @@ def risks_by_culprit(change: ValidatedChange) -> dict[ObjectId, list[Risk]]:
     return {identity: most_severe(all_risks) for identity, all_risks in risks.items()}
 
 
-def most_severe(risks: list[Risk]) -> list[Risk]:
+def most_severe(risks: list[Finding]) -> list[Finding]:
     """Keep a comment short when one object breaks many others, and say how many risks are omitted."""
-    ordered = sorted(dict.fromkeys(risks), key=lambda risk: -risk.severity)
+    ordered = sorted(dict.fromkeys(risks), key=lambda risk: risk.severity, reverse=True)
     shown = ordered[:_MAX_RISKS_PER_OBJECT]
     omitted = ordered[_MAX_RISKS_PER_OBJECT:]
     for rule in dict.fromkeys(risk.rule for risk in omitted):
         similar = [risk for risk in omitted if risk.rule is rule]
         consequence = f"it causes {pluralize(len(similar), 'more finding')}"
         shown.append(
-            replace(similar[0], consequence=consequence, fix="fix the findings above, and compare again")
+            replace(similar[0], problem=consequence, fix="fix the findings above, and compare again")
         )
     return shown
 
 
-def finding_risk(rule: RiskRule, finding: Finding, culprit: ObjectId, subject: str = "") -> Risk:
+def finding_risk(rule: RiskRule, finding: Finding, culprit: ObjectId, subject: str = "") -> Finding:
     """Word a finding as a risk of the object that causes it."""
     problem, *advice = _SENTENCE_END.split(finding.message.removesuffix("."))
     subject = subject or _subject(finding, culprit)
@@ -78,7 +78,7 @@ def finding_risk(rule: RiskRule, finding: Finding, culprit: ObjectId, subject: s
 
     if finding.rule != RULE:  # A schema's message already names the schema.
         problem += f" ({finding.rule})"
-    return Risk(rule, f"{subject}: {problem}", fix)
+    return Finding(rule, f"{subject}: {problem}", fix)
 
 
 def _subject(finding: Finding, culprit: ObjectId) -> str:
@@ -115,7 +115,7 @@ class _Rater:
         self._failed_before = {fault.place for fault in change.old_faults}
         self._missing_before = {fault.target for fault in change.old_faults}
 
-    def rate(self, fault: Fault, culprit: ObjectReview) -> Risk | None:
+    def rate(self, fault: Fault, culprit: ObjectReview) -> Finding | None:
         finding = fault.finding
         if _is_expected(finding, culprit) or self._has_unknown_value(fault):
             return None
@@ -131,7 +131,7 @@ class _Rater:
             return self._new_reference(fault, culprit)
 
         if finding.object in self._context.unsynced or culprit.object in self._context.unsynced:
-            return replace(risk, reduced_severity=Severity.WARNING)
+            return replace(risk, severity=Severity.WARNING)
         return risk
 
     def _has_unknown_value(self, fault: Fault) -> bool:
@@ -209,16 +209,14 @@ class _Rater:
         dropped = named_references(culprit.old) - named_references(culprit.new)
         return any(old.kind == target.kind and old in self._change.before.by_id for old in dropped)
 
-    def _broken_reference(self, fault: Fault, culprit: ObjectReview) -> Risk:
+    def _broken_reference(self, fault: Fault, culprit: ObjectReview) -> Finding:
         finding = fault.finding
         risk = finding_risk(RiskRule.REFERENCE_BROKEN, finding, culprit.object)
         doubt = self._doubt(fault, culprit)
         if doubt:
-            return replace(
-                risk, consequence=f"{risk.consequence}, but {doubt}", reduced_severity=Severity.WARNING
-            )
+            return replace(risk, problem=f"{risk.problem}, but {doubt}", severity=Severity.WARNING)
         if _STOPS_NOTHING.fullmatch(finding.rule) or is_about_port_number(finding):
-            return replace(risk, reduced_severity=Severity.WARNING)
+            return replace(risk, severity=Severity.WARNING)
         return risk
 
     def _doubt(self, fault: Fault, culprit: ObjectReview) -> str:
@@ -268,7 +266,7 @@ class _Rater:
         ]
         return min(creators, default=None)
 
-    def _new_reference(self, fault: Fault, culprit: ObjectReview) -> Risk | None:
+    def _new_reference(self, fault: Fault, culprit: ObjectReview) -> Finding | None:
         """Rate a reference that never resolved in Git."""
         finding = fault.finding
         target = fault.target

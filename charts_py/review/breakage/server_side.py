@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.breakage.findings import RevisionView, check_schemas, crds_by_kind
 from charts_py.review.breakage.rating import finding_risk, most_severe
-from charts_py.review.model import Risk
 from charts_py.validation.checks.refusals import is_refusal
 from charts_py.validation.checks.rules.uniqueness import list_entry_repeated
 
 
-def server_side_risks(manifests: Iterable[Manifest], context: ValidationContext) -> list[Risk]:
+def server_side_risks(manifests: Iterable[Manifest], context: ValidationContext) -> list[Finding]:
     view = RevisionView({ObjectId.of(manifest): manifest for manifest in manifests})
     findings = [fault.finding for fault in view.faults([list_entry_repeated])]
     findings += check_schemas(view.by_id, [], context)

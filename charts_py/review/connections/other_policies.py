@@ -5,10 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.risks import Severity
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import Risk
 
 _NAMESPACED_PLUGIN_POLICIES: Final = (
     "CiliumNetworkPolicy.cilium.io",
@@ -31,13 +30,13 @@ def unanalyzed_policy(namespace: str, cluster: ClusterChange) -> ObjectId | None
     return policies.get(namespace) or policies.get(None)
 
 
-def unless_isolated_otherwise(risk: Risk, namespace: str, cluster: ClusterChange) -> Risk:
+def unless_isolated_otherwise(risk: Finding, namespace: str, cluster: ClusterChange) -> Finding:
     """Lower the danger of lost isolation to a warning if such a policy may still isolate the pods."""
     policy = unanalyzed_policy(namespace, cluster)
     if policy is None:
         return risk
-    consequence = f"{risk.consequence}; {policy} was not analyzed, and may still restrict the traffic"
-    return replace(risk, consequence=consequence, reduced_severity=Severity.WARNING)
+    consequence = f"{risk.problem}; {policy} was not analyzed, and may still restrict the traffic"
+    return replace(risk, problem=consequence, severity=Severity.WARNING)
 
 
 def _by_namespace(cluster: ClusterChange) -> dict[str | None, ObjectId]:

@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 
 from charts_py.contract import names
 from charts_py.contract.accessors import value_at
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.repository import GENERATED
@@ -22,7 +23,7 @@ from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.inputs.documents import parse_objects
 from charts_py.inputs.git import git_paths, read_at_commit
-from charts_py.review.model import ManifestLookup, Risk
+from charts_py.review.model import ManifestLookup
 
 _MAX_REGIONS: Final = 3
 _ACCOUNT_FILE: Final = re.compile(
@@ -34,33 +35,33 @@ _REVOKE: Final = (
 
 
 class _Outcome(Enum):
-    KEPT = Risk(
+    KEPT = Finding(
         RiskRule.ACCESS_KEPT,
         "{layer} no longer declares this access, which is kept for earlier releases until you run novacron "
         "synth --forget-removed",
         _REVOKE,
     )
-    UNDECLARED = Risk(
+    UNDECLARED = Finding(
         RiskRule.ACCESS_KEPT,
         "{layer} gains access that it does not declare, because an earlier commit had it",
         _REVOKE,
     )
-    DELAYED = Risk(
+    DELAYED = Finding(
         RiskRule.ACCESS_KEPT,
         "{layer} has access that is revoked in Git, because core is overridden or held",
         "remove the override of core, or set it to a commit that has the revocation",
     )
-    REVOKED = Risk(
+    REVOKED = Finding(
         RiskRule.ACCESS_REVOKED,
         "this access of {layer} is revoked when core syncs, and a rollback of {layer} does not restore it",
         "make sure that no region runs a release that should still have it",
     )
-    DISABLED = Risk(
+    DISABLED = Finding(
         RiskRule.ACCESS_REVOKED,
         "these accounts of {layer} lose their logins when you apply the manifests",
         "make sure that no workload still needs them",
     )
-    MISSING = Risk(RiskRule.ACCESS_MISSING, access_grants.MISSING_ACCESS, access_grants.RESTORE_ADVICE)
+    MISSING = Finding(RiskRule.ACCESS_MISSING, access_grants.MISSING_ACCESS, access_grants.RESTORE_ADVICE)
 
 
 class _Change(NamedTuple):
@@ -78,7 +79,7 @@ class Manifests(NamedTuple):
 
 def access_risks(
     root: Path, destinations: Destinations, *, in_git: Manifests, synced: Manifests
-) -> Mapping[str, list[Risk]]:
+) -> Mapping[str, list[Finding]]:
     """Return the risks by environment. `synced` differs from `in_git` in overridden and held layers."""
     changes = [
         *_newly_kept(in_git.files),
@@ -183,13 +184,13 @@ def _in_force(lookup: ManifestLookup, region: str) -> set[Grant]:
     return grants
 
 
-def _risks(changes: Iterable[_Change]) -> Iterator[Risk]:
+def _risks(changes: Iterable[_Change]) -> Iterator[Finding]:
     """Yield one risk for all regions in which a chart's grants have the same outcome."""
-    regions: dict[Risk, list[str]] = {}
+    regions: dict[Finding, list[str]] = {}
     for (outcome, owner), group in group_by(changes, lambda each: (each.outcome, each.owner)).items():
         grants = access_grants.listed(change.grant for change in group)
-        consequence = f"{outcome.value.consequence.format(layer=owner.layer)}: {grants}"
-        regions.setdefault(replace(outcome.value, consequence=consequence), []).append(owner.region)
+        consequence = f"{outcome.value.problem.format(layer=owner.layer)}: {grants}"
+        regions.setdefault(replace(outcome.value, problem=consequence), []).append(owner.region)
 
     for risk, affected in regions.items():
-        yield replace(risk, consequence=f"in {join_truncated(affected, _MAX_REGIONS)}, {risk.consequence}")
+        yield replace(risk, problem=f"in {join_truncated(affected, _MAX_REGIONS)}, {risk.problem}")

@@ -193,7 +193,7 @@ def _is_waived(chart: str, fleet: RawFleetFile | None) -> bool:
     if fleet is None:
         return False
     waivers = map(read_waiver, fleet.waivers)
-    return find_waiver(waivers, RiskRule.NOT_EVALUATED.id, chart, today=utc_today()) is not None
+    return find_waiver(waivers, RiskRule.NOT_EVALUATED, chart, today=utc_today()) is not None
 
 
 def _not_evaluated(change: ChartChange, chart: str, error: NotRenderedError) -> NotEvaluated:

@@ -9,16 +9,17 @@ from typing import Any, NamedTuple
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mappings, text
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.repository import ARGOCD
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.fleet.raw_file import kubernetes_version
 from charts_py.generated_files.argocd_files import argocd_objects, is_argocd_file
 from charts_py.generated_files.destination_files import read_argocd_files
 from charts_py.inputs.git import read_file
 from charts_py.resources.prerequisites.upgrade_rules import UPGRADE_RULES, MinorRelease
 from charts_py.review.fleet.chart_changes import RegionName, region_of
-from charts_py.review.model import Effect, Risk, Verdict
+from charts_py.review.model import Effect, Verdict
 
 FleetReader = Callable[[str], Mapping[str, Any]]
 """Returns the content of an environment's fleet file, as it was written."""
@@ -114,7 +115,7 @@ def _checked(verdict: Verdict, kubernetes: _KubernetesVersions) -> Verdict:
     return verdict.with_risks(risks)
 
 
-def _risks(chart: str, versions: _Versions, kubernetes: _Versions) -> Iterator[Risk]:
+def _risks(chart: str, versions: _Versions, kubernetes: _Versions) -> Iterator[Finding]:
     rules = UPGRADE_RULES.get(chart)
     old, new = MinorRelease.parse(versions.old), MinorRelease.parse(versions.new)
     if rules is None or new is None:
@@ -122,16 +123,16 @@ def _risks(chart: str, versions: _Versions, kubernetes: _Versions) -> Iterator[R
 
     if old and (stop := rules.required_stop(old, new)):
         stance = "support" if rules.is_limit_strict else "recommend"
-        yield Risk(
+        yield Finding(
             RiskRule.UPGRADE_UNSUPPORTED,
             f"the chart {chart} goes from {old} to {new} in one step, which its project does not {stance}",
             f"roll out {stop} first",
-            reduced_severity=None if rules.is_limit_strict else Severity.WARNING,
+            severity=Severity.DANGER if rules.is_limit_strict else Severity.WARNING,
         )
     if rules.kubernetes and (old != new or kubernetes.differ):
         yield from _kubernetes_risks(chart, old, new, kubernetes)
     if chart == "istiod" and old and versions.differ:
-        yield Risk(
+        yield Finding(
             RiskRule.SIDECARS_OUTDATED,
             f"running pods keep the proxy of Istio {versions.old}",
             "restart the workloads in the mesh after the sync",
@@ -140,21 +141,21 @@ def _risks(chart: str, versions: _Versions, kubernetes: _Versions) -> Iterator[R
 
 def _kubernetes_risks(
     chart: str, old: MinorRelease | None, new: MinorRelease, kubernetes: _Versions
-) -> Iterator[Risk]:
+) -> Iterator[Finding]:
     rules = UPGRADE_RULES[chart]
     supported = rules.supported_kubernetes(new)
     if supported is None:
-        yield Risk(
+        yield Finding(
             RiskRule.KUBERNETES_UNSUPPORTED,
             f"NovaCron does not know whether the chart {chart} {new} supports Kubernetes {kubernetes.new}",
             f"check {rules.sources[0]}",
-            reduced_severity=Severity.NOTICE,
+            severity=Severity.NOTICE,
         )
     elif not supported.includes(kubernetes.new):
         # Projects lag behind Kubernetes, so a first installation often has no supported version to choose.
-        yield Risk(
+        yield Finding(
             RiskRule.KUBERNETES_UNSUPPORTED,
             f"the chart {chart} {new} supports Kubernetes {supported}, not {kubernetes.new}",
             f"choose matching versions from {rules.sources[0]}",
-            reduced_severity=None if old else Severity.NOTICE,
+            severity=Severity.DANGER if old else Severity.NOTICE,
         )

@@ -42,8 +42,8 @@ def helm_warnings(root: Path, calls: Sequence[HelmCall], waivers: Sequence[Waive
 
     warnings = []
     for file, risk in unused.confirmed:
-        if not find_waiver(waivers, risk.rule.id, file, today=utc_today()):
-            warnings.append(f"{file}: {risk.consequence}; {risk.fix} [{risk.rule.id}]")
+        if not find_waiver(waivers, risk.rule, file, today=utc_today()):
+            warnings.append(f"{file}: {risk.problem}; {risk.fix} [{risk.rule}]")
     return [*warnings, *unused.notes]
 
 

@@ -6,18 +6,18 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from charts_py.contract.accessors import identify
+from charts_py.contract.finding import Finding
 from charts_py.contract.settings.waiver import Waiver
 from charts_py.inputs.git import file_at, read_file
 from charts_py.inputs.yaml_loader import load_manifests
 from charts_py.renderers.objects import RepeatedKey, repeated_keys_of
-from charts_py.review.model import Risk
 from charts_py.review.unused_inputs.check import UnusedInput
 from charts_py.review.unused_inputs.repeated_keys import newly_repeated, repetition_risk
 
 
 def repeated_key_risks(
     paths: Sequence[str], root: Path, base: str, waivers: Sequence[Waiver]
-) -> Iterator[Risk]:
+) -> Iterator[Finding]:
     for path in paths:
         if new := list(_repeated_keys(path, read_file(root / path))):
             for repeated in newly_repeated(_repeated_keys(path, file_at(root, base, path)), new):

@@ -12,6 +12,7 @@ from charts_py.contract import labels
 from charts_py.contract.accessors import text
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.deletion_protection import with_annotation
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import (
@@ -38,7 +39,7 @@ from charts_py.review.fleet.known_risks import KnownRisks
 from charts_py.review.fleet.locations import ChangedObject, Locator, ObjectInFile, ObjectKey, region_of
 from charts_py.review.fleet.sync_notes import sync_note
 from charts_py.review.fleet.takeovers import LiveKey, Takeover
-from charts_py.review.model import ManifestLookup, ObjectReview, OtherFile, Risk, Verdict
+from charts_py.review.model import ManifestLookup, ObjectReview, OtherFile, Verdict
 from charts_py.review.redact import redacted
 from charts_py.review.region_objects import RegionObjects, SyncedApplication
 from charts_py.review.review import VersionPairs, judge_objects
@@ -48,7 +49,7 @@ _Contexts = Callable[[Sequence[str]], ValidationContext | None]
 
 _BOOKKEEPING_FILES: Final = (INDEX_NAME, FORGOTTEN_FILE, GRANTS_FILE)
 
-_COPY_DROPPED: Final = Risk(
+_COPY_DROPPED: Final = Finding(
     RiskRule.RECORD_DROPPED,
     "its copy in moved/ is dropped, so its previous Application prunes it in every region where the new one "
     "has not synced it yet",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.generated_files.argocd_files import instance_of
 from charts_py.generated_files.destinations import Destinations
@@ -13,7 +14,7 @@ from charts_py.inputs.documents import is_manifest_file, parse_objects
 from charts_py.resources.argocd.deployed import ADOPTED
 from charts_py.review.fleet.teams.boundaries import TeamBoundaries
 from charts_py.review.fleet.teams.routes import ROUTE_KINDS
-from charts_py.review.model import APPLICATION, PROJECT, ManifestLookup, ObjectReview, Risk
+from charts_py.review.model import APPLICATION, PROJECT, ManifestLookup, ObjectReview
 from charts_py.review.rules import applications
 
 
@@ -32,7 +33,7 @@ class KnownRisks:
         self._before, self._after = destinations.before, destinations.after
         self._teams = TeamBoundaries(files if files_in_git is None else files_in_git, lookup, destinations)
 
-    def of(self, review: ObjectReview, path: str) -> tuple[Risk, ...]:
+    def of(self, review: ObjectReview, path: str) -> tuple[Finding, ...]:
         if review.no_longer_synced or review.applied_manually:
             return ()
         if review.built_in and review.is_a(APPLICATION):

@@ -6,20 +6,20 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from charts_py.contract.accessors import mapping, string_set, text, value_at
-from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.model import Risk
+from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.risks import RiskRule
 
 
 def weakened_project_risks(
     environment: str, old: Mapping[str, Any], new: Mapping[str, Any]
-) -> Iterator[Risk]:
+) -> Iterator[Finding]:
     """Compare two versions of a fleet file, which need not be valid."""
     if any(text(side, "argocd", "mode") in ("", "none") for side in (old, new)):
         return
 
     project = text(new, "argocd", "project")
     if project and not text(old, "argocd", "project"):
-        yield Risk(
+        yield Finding(
             RiskRule.ACCESS_CONTROL_WEAKENED,
             f"the generated AppProjects no longer limit what the Applications of {environment} deploy",
             f"remove argocd.project, or check the AppProject {project} and {_waiver_advice(environment)}",
@@ -31,18 +31,18 @@ def weakened_project_risks(
             continue
 
         if after is None:
-            yield Risk(
+            yield Finding(
                 RiskRule.ACCESS_CONTROL_WEAKENED,
                 f"the layer {layer} may use every namespace in {environment}",
                 f"keep argocd.layers.{layer}.namespaces; if you remove the layer, "
                 f"{_waiver_advice(environment)}",
             )
         elif added := sorted(string_set(after) - string_set(before)):
-            yield Risk(
+            yield Finding(
                 RiskRule.ACCESS_CONTROL_WEAKENED,
                 f"the layer {layer} may use more namespaces in {environment}: {', '.join(added)}",
                 "make sure that no other team owns them",
-                reduced_severity=Severity.WARNING,
+                severity=Severity.WARNING,
             )
 
 

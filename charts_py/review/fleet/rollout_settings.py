@@ -8,13 +8,13 @@ from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, sequence, text, texts
+from charts_py.contract.finding import Finding
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.schema.patterns import DURATION
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.resources.argocd.applications import rolls_out
 from charts_py.resources.argocd.rollout import region_waves
-from charts_py.review.model import Risk
 
 _RUNBOOK: Final = f"{names.RUNBOOKS}/bad-release.md"
 _FIX: Final = f"to roll back or fix one team's release, use novacron override instead; see {_RUNBOOK}"
@@ -22,7 +22,7 @@ _FIX: Final = f"to roll back or fix one team's release, use novacron override in
 
 def weakened_rollout_risks(
     environment: str, old: Mapping[str, Any], new: Mapping[str, Any]
-) -> Iterator[Risk]:
+) -> Iterator[Finding]:
     """Compare two versions of a fleet file, which need not be valid."""
     if any(text(side, "argocd", "mode") != "hub" for side in (old, new)):
         return
@@ -31,7 +31,7 @@ def weakened_rollout_risks(
             f"{edit}, which affects every team in {environment}: any release that is waiting can reach more "
             "regions, even a bad one"
         )
-        yield Risk(RiskRule.ROLLOUT_WEAKENED, consequence, _FIX)
+        yield Finding(RiskRule.ROLLOUT_WEAKENED, consequence, _FIX)
 
 
 def _weakening_edits(old_file: Mapping[str, Any], new_file: Mapping[str, Any]) -> Iterator[str]:

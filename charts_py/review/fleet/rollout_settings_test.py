@@ -21,7 +21,7 @@ def fleet(regions="abcd", **argocd):
 )
 def test_edit_that_frees_waiting_releases_has_one_warning(old, new, expected):
     (risk,) = weakened_rollout_risks("lab", old, new)
-    assert expected in risk.consequence
+    assert expected in risk.problem
 
 
 @pytest.mark.parametrize(

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.output.file_names import identity_of_file
 from charts_py.resources.argocd.deployed import Deployed
-from charts_py.review.model import Risk
 
 LiveKey = tuple[str, ObjectId]
 """An object with the name of its cluster in Argo CD."""
@@ -26,7 +26,7 @@ class Takeover:
     may_be_deleted: bool
 
     @property
-    def risks(self) -> tuple[Risk, ...]:
+    def risks(self) -> tuple[Finding, ...]:
         if self.is_still_delivered:
             consequence = f"the Application {self.application} also delivers it, so the two revert each other"
             fix = "remove the finalizer of that Application, let that sync, and delete it in this change"
@@ -35,7 +35,7 @@ class Takeover:
             fix = "first remove the resources finalizer and the automated sync of that Application"
         else:
             return ()
-        return (Risk(RiskRule.APPLICATION_CHANGED, consequence, fix),)
+        return (Finding(RiskRule.APPLICATION_CHANGED, consequence, fix),)
 
 
 def live_keys(paths: Iterable[str], deployed: Deployed) -> set[LiveKey]:

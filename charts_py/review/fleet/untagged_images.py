@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.image_reference import Image
 from charts_py.contract.risks import RiskRule
 from charts_py.fleet.image_files import ImageFile, image_file_path, read_image_files
 from charts_py.resources.team_images import container_images
-from charts_py.review.model import Risk, Verdict
+from charts_py.review.model import Verdict
 
 
 def with_missing_entries(verdicts: Sequence[Verdict], fleet: Path) -> list[Verdict]:
@@ -27,7 +28,7 @@ def _new_untagged_images(verdict: Verdict) -> list[str]:
     return sorted(image for image in images if image == Image.parse(image).name)
 
 
-def _risks(verdict: Verdict, files: Sequence[ImageFile]) -> Iterator[Risk]:
+def _risks(verdict: Verdict, files: Sequence[ImageFile]) -> Iterator[Finding]:
     environments = sorted({cluster.partition("/")[0] for cluster in verdict.clusters})
     for image in _new_untagged_images(verdict):
         listed = next((file for file in files if _lists(file, image)), None)
@@ -36,7 +37,7 @@ def _risks(verdict: Verdict, files: Sequence[ImageFile]) -> Iterator[Risk]:
         namespace = verdict.object.namespace or listed.namespace
         existing = _path(listed.namespace, listed.environment)
         missing = ", ".join(_path(namespace, environment) for environment in environments)
-        yield Risk(
+        yield Finding(
             RiskRule.IMAGE_TAG_LOST,
             f"pods run the latest {image}, because its entry in {existing} does not apply to them",
             f"add an entry to {missing}",

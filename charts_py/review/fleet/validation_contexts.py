@@ -16,9 +16,9 @@ from charts_py.review.breakage.context import ValidationContext
 
 if TYPE_CHECKING:
     from charts_py.contract.external import ExternalObject
+    from charts_py.contract.finding import Finding
     from charts_py.contract.region import Region
     from charts_py.contract.settings.environment import Environment
-    from charts_py.validation.finding import Finding
 
 _MISSING_CLIENT_RULES: Final = (
     "mesh-principal-missing",

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Final
 
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.terminal import escape_line
 from charts_py.contract.program.wording import join_truncated, pluralize
-from charts_py.contract.risks import Severity
-from charts_py.review.model import Effect, Report, Risk
+from charts_py.review.model import Effect, Report
 from charts_py.review.report import grouping
 from charts_py.review.report.formats import (
     SETTINGS_ADVICE,
@@ -147,8 +147,8 @@ def _settings(report: Report) -> Iterator[StyledLine]:
         yield _BLANK
 
 
-def _risk_line(risk: Risk) -> StyledLine:
-    text = f"{_LABELS[risk.severity]}: {risk.rule.id}: {risk.consequence}; {risk.fix}"
+def _risk_line(risk: Finding) -> StyledLine:
+    text = f"{_LABELS[risk.severity]}: {risk.rule}: {risk.problem}; {risk.fix}"
     return _line(text, _SEVERITY_STYLES[risk.severity])
 
 

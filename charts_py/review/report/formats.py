@@ -10,11 +10,12 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.terminal import escape_line
 from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.contract.repository import REVIEW_SETTINGS
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.model import (
     CONTROLLER_RESTART,
     ChangedFile,
@@ -22,7 +23,6 @@ from charts_py.review.model import (
     FileState,
     OtherFile,
     Report,
-    Risk,
     Verdict,
 )
 from charts_py.review.report.suggested_waivers import suggested_waivers
@@ -125,7 +125,7 @@ def warning_lines(verdicts: Sequence[Verdict]) -> list[str]:
         if verdict.effect is Effect.REFUSED
     ]
     lines += [
-        f"{verdict.object} in {', '.join(verdict.locations)}: {risk.consequence}; {risk.fix}"
+        f"{verdict.object} in {', '.join(verdict.locations)}: {risk.problem}; {risk.fix}"
         for verdict in verdicts
         for risk in verdict.risks
         if risk.severity is Severity.DANGER
@@ -177,11 +177,11 @@ def _verdict_to_json(verdict: Verdict) -> dict[str, Any]:
     }
 
 
-def _risk_to_json(risk: Risk) -> dict[str, str]:
+def _risk_to_json(risk: Finding) -> dict[str, str]:
     return {
-        "rule": risk.rule.id,
+        "rule": risk.rule,
         "severity": risk.severity.name.lower(),
-        "consequence": risk.consequence,
+        "consequence": risk.problem,
         "fix": risk.fix,
     }
 

@@ -2,8 +2,9 @@ import json
 
 import pytest
 
-from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.model import NotEvaluated, OtherFile, Report, Risk
+from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.risks import RiskRule
+from charts_py.review.model import NotEvaluated, OtherFile, Report
 from charts_py.review.report.console import console_lines
 from charts_py.review.report.formats import summary, to_html, to_json, unevaluated_groups
 from charts_py.review.report.github_comment import MAX_COMMENT, markdown
@@ -43,10 +44,14 @@ def test_unevaluated_change_is_named_and_is_never_reported_as_no_change(render):
 
 @pytest.mark.parametrize("render", FORMATS.values(), ids=FORMATS)
 def test_risk_of_the_whole_change_is_shown_and_fails_the_check_at_its_severity(render):
-    report = Report(risks=[Risk(RiskRule.BUDGET_REMOVED, "the regions overlap", "rename one")])
+    report = Report(risks=[Finding(RiskRule.BUDGET_REMOVED, "the regions overlap", "rename one")])
     assert "regions overlap" in render(report)
     assert "nothing changes" not in render(report).lower()
-    assert [report.fails(severity) for severity in Severity] == [True, True, False]
+    assert [report.fails(severity) for severity in (Severity.NOTICE, Severity.WARNING, Severity.DANGER)] == [
+        True,
+        True,
+        False,
+    ]
 
 
 def test_many_unevaluated_changes_fit_in_a_comment():

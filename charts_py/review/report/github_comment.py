@@ -11,11 +11,12 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.contract.repository import ARGOCD
-from charts_py.contract.risks import Severity
-from charts_py.review.model import Effect, Report, Risk, Verdict
+from charts_py.contract.risks import RISK_DOCS
+from charts_py.review.model import Effect, Report, Verdict
 from charts_py.review.report import grouping
 from charts_py.review.report.formats import (
     SETTINGS_ADVICE,
@@ -45,7 +46,7 @@ _MAX_NAMES: Final = 3
 _MAX_LISTED: Final = 20
 _MAX_OPEN: Final = 6
 """With more entries than this, only the risky ones start expanded."""
-_ICONS: Final = {0: "", Severity.NOTICE: "", Severity.WARNING: "🟠 ", Severity.DANGER: "🔴 "}
+_ICONS: Final = {Severity.IGNORE: "", Severity.NOTICE: "", Severity.WARNING: "🟠 ", Severity.DANGER: "🔴 "}
 _IN_FULL_REPORT: Final = "shown only in the full report"
 _REFUSED_ICON: Final = "⛔ "
 _DIGEST: Final = re.compile(r"(?<=sha256:[0-9a-f]{12})[0-9a-f]{52}")
@@ -183,12 +184,12 @@ def _settings_section(report: Report, space: int) -> str:
     return f"{prose(SETTINGS_ADVICE)}\n\n{block}"
 
 
-def _risk_label(risk: Risk) -> str:
-    return f"{_ICONS[risk.severity]}**{risk.severity.name.capitalize()}** {code(risk.rule.id)}"
+def _risk_label(risk: Finding) -> str:
+    return f"{_ICONS[risk.severity]}**{risk.severity.name.capitalize()}** {code(risk.rule)}"
 
 
-def _risk_text(risk: Risk) -> str:
-    return f"{_sentence(risk.consequence)} {_sentence(risk.fix)}"
+def _risk_text(risk: Finding) -> str:
+    return f"{_sentence(risk.problem)} {_sentence(risk.fix)}"
 
 
 def _risks_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: int) -> str:
@@ -199,7 +200,7 @@ def _risks_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: in
         for detail, group in refused.items()
     ]
     items += [
-        (_risk_label(risk), risk.rule.doc, _risk_text(risk), group)
+        (_risk_label(risk), RISK_DOCS[risk.rule], _risk_text(risk), group)
         for risk, group in grouping.risks(verdicts).items()
     ]
     long, short = [], []

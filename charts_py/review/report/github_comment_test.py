@@ -9,10 +9,11 @@ from html.parser import HTMLParser
 import pytest
 import yaml
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.risks import RiskRule
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.review.fleet.files import review_files
-from charts_py.review.model import Report, Risk
+from charts_py.review.model import Report
 from charts_py.review.report.console import console_lines
 from charts_py.review.report.formats import summary, to_html, to_json
 from charts_py.review.report.github_comment import HEADING, MAX_COMMENT, MAX_JOB_SUMMARY, markdown
@@ -139,16 +140,14 @@ def test_diffs_that_do_not_fit_are_counted_and_risks_are_kept():
 def test_every_rule_is_listed_even_if_the_risks_alone_exceed_the_limit():
     (verdict,) = make_report((None, manifest())).verdicts
     many = [
-        replace(verdict, clusters=(f"lab/r-{n}",), risks=(Risk(rule, f"{n} {'long ' * 30}", "fix it"),))
+        replace(verdict, clusters=(f"lab/r-{n}",), risks=(Finding(rule, f"{n} {'long ' * 30}", "fix it"),))
         for rule in RiskRule
         for n in range(12)
     ]
     text = markdown(Report(verdicts=many))
     assert len(text.encode()) < MAX_COMMENT
-    counts = {rule: re.search(rf"`{rule.id}`: (\d+) objects", text) for rule in RiskRule}
-    assert all(
-        (int(match[1]) if match else text.count(f"`{rule.id}`")) == 12 for rule, match in counts.items()
-    )
+    counts = {rule: re.search(rf"`{rule}`: (\d+) objects", text) for rule in RiskRule}
+    assert all((int(match[1]) if match else text.count(f"`{rule}`")) == 12 for rule, match in counts.items())
     assert any(counts.values())
 
 

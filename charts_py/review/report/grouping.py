@@ -10,12 +10,13 @@ from functools import cached_property
 from itertools import chain
 from typing import Final, NamedTuple
 
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.grouping import group_by
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import qualified_kind
 from charts_py.inputs.redactor import PLACEHOLDER
 from charts_py.review.images import image_changes
-from charts_py.review.model import Effect, Report, Risk, Verdict, configuration
+from charts_py.review.model import Effect, Report, Verdict, configuration
 from charts_py.review.redact import with_old_placeholders
 from charts_py.review.renames import find_renames
 from charts_py.review.report import descriptions
@@ -96,7 +97,7 @@ class Entry:
         return sum(len(verdict.clusters) for verdict in (*self.verdicts, *self.replaced))
 
     @property
-    def severity(self) -> int:
+    def severity(self) -> Severity:
         return max(verdict.severity for verdict in (*self.verdicts, *self.replaced))
 
     @property
@@ -196,13 +197,13 @@ def _key(item: _Item) -> Hashable:
     return verdict.risks if is_plain else name, outcome, bool(item.descriptions), edits
 
 
-def risks(verdicts: Iterable[Verdict]) -> dict[Risk, list[Verdict]]:
+def risks(verdicts: Iterable[Verdict]) -> dict[Finding, list[Verdict]]:
     """Return each distinct risk with the verdicts that have it, the most severe first."""
-    groups: dict[Risk, list[Verdict]] = {}
+    groups: dict[Finding, list[Verdict]] = {}
     for verdict in verdicts:
         for risk in verdict.risks:
             groups.setdefault(risk, []).append(verdict)
-    return dict(sorted(groups.items(), key=lambda item: -item[0].severity))
+    return dict(sorted(groups.items(), key=lambda item: item[0].severity, reverse=True))
 
 
 def effects_by_region(verdicts: Iterable[Verdict]) -> list[tuple[list[str], Counter[Effect]]]:

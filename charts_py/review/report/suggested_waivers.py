@@ -6,8 +6,8 @@ import datetime
 import json
 from typing import Final, NamedTuple
 
+from charts_py.contract.finding import Severity
 from charts_py.contract.grouping import group_by
-from charts_py.contract.risks import Severity
 from charts_py.review.model import Report
 
 _VALIDITY: Final = datetime.timedelta(days=14)
@@ -53,5 +53,5 @@ def _dangers_by_file(report: Report) -> dict[str, set[_Danger]]:
             if risk.severity is not Severity.DANGER:
                 continue
             for file in verdict.waiver_files:
-                dangers.setdefault(file, set()).add(_Danger(risk.rule.id, str(verdict.object)))
+                dangers.setdefault(file, set()).add(_Danger(risk.rule, str(verdict.object)))
     return dangers

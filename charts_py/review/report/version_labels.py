@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from charts_py.contract.finding import Severity
 from charts_py.contract.grouping import group_by
 from charts_py.contract.merge_patch import with_value
 from charts_py.contract.program.wording import pluralize
-from charts_py.contract.risks import Severity
 from charts_py.review.change import Change
 from charts_py.review.model import Effect, Verdict
 

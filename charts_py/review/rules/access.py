@@ -7,12 +7,13 @@ from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, sequence, string_set, value_at
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.inputs.redactor import is_encrypted
 from charts_py.renderers.random_marks import PREVIOUS, RANDOM
-from charts_py.review.model import POSTGRESQL, PROJECT, REDIS, ObjectReview, Risk
+from charts_py.review.model import POSTGRESQL, PROJECT, REDIS, ObjectReview
 from charts_py.review.rule_registry import on_apply
 
 _RBAC: Final = "rbac.authorization.k8s.io"
@@ -40,11 +41,11 @@ _EVERYONE: Final = (
 )
 _MAX_LISTED: Final = 5
 
-_BUILT_IN_RBAC_NOTICE: Final = Risk(
+_BUILT_IN_RBAC_NOTICE: Final = Finding(
     RiskRule.MORE_RIGHTS,
     "NovaCron's built-in roles and bindings are created",
     "no action is needed if you meant to add this region or component",
-    reduced_severity=Severity.NOTICE,
+    severity=Severity.NOTICE,
 )
 
 _Permission = tuple[str, str, str, str]
@@ -52,7 +53,7 @@ _Permission = tuple[str, str, str, str]
 
 
 @on_apply
-def role_gains_permissions(review: ObjectReview) -> Iterator[Risk]:
+def role_gains_permissions(review: ObjectReview) -> Iterator[Finding]:
     if not review.is_a(*ROLES):
         return
     old_permissions = _permissions(review.old)
@@ -66,17 +67,19 @@ def role_gains_permissions(review: ObjectReview) -> Iterator[Risk]:
         dangerous = [each for each in broad if not _is_for_named_secret(each)]
         listed = list(dict.fromkeys(map(_describe_permission, (*dangerous, *broad, *gained))))
         more = f" and {len(listed) - _MAX_LISTED} more" if len(listed) > _MAX_LISTED else ""
-        risk = Risk(
+        risk = Finding(
             RiskRule.MORE_RIGHTS,
             f"the role gains these permissions: {', '.join(listed[:_MAX_LISTED])}{more}",
             "make sure that its subjects need them",
-            reduced_severity=None if dangerous and review.object.kind == "ClusterRole" else Severity.WARNING,
+            severity=Severity.DANGER
+            if dangerous and review.object.kind == "ClusterRole"
+            else Severity.WARNING,
         )
         yield _unless_built_in(review, risk, is_routine=not broad)
     old, new = review.old_and_new("aggregationRule")
     if new and old != new:
         consequence = "the role gains the permissions of every ClusterRole that its aggregation rule selects"
-        yield Risk(RiskRule.MORE_RIGHTS, consequence, "check those roles", reduced_severity=Severity.WARNING)
+        yield Finding(RiskRule.MORE_RIGHTS, consequence, "check those roles", severity=Severity.WARNING)
 
 
 def _permissions(role: Manifest | None) -> set[_Permission]:
@@ -119,7 +122,7 @@ def _is_broad(permission: _Permission) -> bool:
 
 
 @on_apply
-def role_granted_to_more_subjects(review: ObjectReview) -> Iterator[Risk]:
+def role_granted_to_more_subjects(review: ObjectReview) -> Iterator[Finding]:
     if not review.is_a(*BINDINGS):
         return
     before, after = subjects(review.old), subjects(review.new)
@@ -127,11 +130,11 @@ def role_granted_to_more_subjects(review: ObjectReview) -> Iterator[Risk]:
     gained = after - before if old == role else after
     if gained and role:
         is_broad = is_broad_grant(role, gained)
-        risk = Risk(
+        risk = Finding(
             RiskRule.MORE_SUBJECTS,
             f"the role {role} is granted to {format_subjects(gained)}",
             "make sure that they need it",
-            reduced_severity=None if is_broad else Severity.WARNING,
+            severity=Severity.DANGER if is_broad else Severity.WARNING,
         )
         is_routine = not is_broad and all(kind == "ServiceAccount" for kind, _ in gained)
         yield _unless_built_in(review, risk, is_routine=is_routine)
@@ -155,7 +158,7 @@ def _subject(subject: Any) -> tuple[str, str]:
     return str(value_at(subject, "kind")), f"{namespace}/{name}" if namespace else str(name)
 
 
-def _unless_built_in(review: ObjectReview, risk: Risk, *, is_routine: bool) -> Risk:
+def _unless_built_in(review: ObjectReview, risk: Finding, *, is_routine: bool) -> Finding:
     """Replace the risk with a single notice if it comes from new built-in RBAC.
 
     Broad permissions and access for users are still reported the first time that an environment gets them,
@@ -166,7 +169,7 @@ def _unless_built_in(review: ObjectReview, risk: Risk, *, is_routine: bool) -> R
 
 
 @on_apply
-def project_gains_wildcard(review: ObjectReview) -> Iterator[Risk]:
+def project_gains_wildcard(review: ObjectReview) -> Iterator[Finding]:
     if not review.is_a(PROJECT) or (review.built_in and not review.updated):
         return
 
@@ -177,7 +180,9 @@ def project_gains_wildcard(review: ObjectReview) -> Iterator[Risk]:
         for entry in _wildcard_entries(review.new, field):
             if not any(_entry_covers(old_entry, entry) for old_entry in before):
                 consequence = f"its Applications gain a wildcard in {field}"
-                yield Risk(RiskRule.MORE_RIGHTS, consequence, "list what they need", Severity.WARNING)
+                yield Finding(
+                    RiskRule.MORE_RIGHTS, consequence, "list what they need", severity=Severity.WARNING
+                )
 
 
 def _wildcard_entries(project: Manifest | None, field: str) -> list[Any]:
@@ -194,43 +199,47 @@ def _entry_covers(old: Any, new: Any) -> bool:
 
 
 @on_apply
-def secret_store_opened_to_all_namespaces(review: ObjectReview) -> Iterator[Risk]:
+def secret_store_opened_to_all_namespaces(review: ObjectReview) -> Iterator[Finding]:
     if review.is_a("ClusterSecretStore.external-secrets.io") and review.turns_off("spec.conditions"):
         consequence = "every namespace can read secrets through it"
-        yield Risk(RiskRule.MORE_SUBJECTS, consequence, "keep its conditions")
+        yield Finding(RiskRule.MORE_SUBJECTS, consequence, "keep its conditions")
 
 
 @on_apply
-def admission_weakened(review: ObjectReview) -> Iterator[Risk]:
+def admission_weakened(review: ObjectReview) -> Iterator[Finding]:
     if review.object.group != "admissionregistration.k8s.io" or not review.updated:
         return
     fix = "keep the old setting unless another policy replaces it"
     before, after = review.configurations
     for path, fields in before.items():
         if fields.get("failurePolicy") != "Ignore" == after.get(path, {}).get("failurePolicy"):
-            yield Risk(RiskRule.ADMISSION_WEAKENED, "requests are accepted when the check fails to run", fix)
+            yield Finding(
+                RiskRule.ADMISSION_WEAKENED, "requests are accepted when the check fails to run", fix
+            )
     old, new = review.old_and_new("spec.validationActions")
     if "Deny" in string_set(old) - string_set(new):
-        yield Risk(RiskRule.ADMISSION_WEAKENED, "requests that violate the policy are no longer denied", fix)
+        yield Finding(
+            RiskRule.ADMISSION_WEAKENED, "requests that violate the policy are no longer denied", fix
+        )
     for path in ("spec.validations", "webhooks"):
         old, new = review.old_and_new(path)
         if len(sequence(new)) < len(sequence(old)):
-            yield Risk(
+            yield Finding(
                 RiskRule.ADMISSION_WEAKENED,
                 f"{path} has fewer entries",
                 fix,
-                reduced_severity=Severity.WARNING,
+                severity=Severity.WARNING,
             )
 
 
 @on_apply
-def database_authentication_weakened(review: ObjectReview) -> Iterator[Risk]:
+def database_authentication_weakened(review: ObjectReview) -> Iterator[Finding]:
     if review.is_a(POSTGRESQL, "Pooler.postgresql.cnpg.io"):
         path = "spec.postgresql.pg_hba" if review.is_a(POSTGRESQL) else "spec.pgbouncer.pg_hba"
         old, new = review.old_and_new(path)
         if any("trust" in rule.split() for rule in string_set(new) - string_set(old)):
             consequence = "a pg_hba rule lets clients connect without a password"
-            yield Risk(
+            yield Finding(
                 RiskRule.AUTHENTICATION_WEAKENED,
                 consequence,
                 "give each client a password or certificate, and then use scram-sha-256 or cert",
@@ -239,26 +248,26 @@ def database_authentication_weakened(review: ObjectReview) -> Iterator[Risk]:
         if new and not old:
             consequence = "the postgres superuser can log in over the network"
             fix = "use a role with fewer privileges"
-            yield Risk(RiskRule.AUTHENTICATION_WEAKENED, consequence, fix, reduced_severity=Severity.WARNING)
+            yield Finding(RiskRule.AUTHENTICATION_WEAKENED, consequence, fix, severity=Severity.WARNING)
     if review.is_a(REDIS) and review.turns_off("spec.kubernetesConfig.redisSecret"):
-        yield Risk(
+        yield Finding(
             RiskRule.AUTHENTICATION_WEAKENED, "Redis accepts clients without a password", "keep redisSecret"
         )
 
 
 @on_apply
-def redis_user_commands_changed(review: ObjectReview) -> Iterator[Risk]:
+def redis_user_commands_changed(review: ObjectReview) -> Iterator[Finding]:
     if not (review.built_in and review.is_a(REDIS)):
         return
     old, new = map(str, review.old_and_new("spec.sidecars"))
     if "+@all" in new and "-client|tracking" in old:
-        yield Risk(
+        yield Finding(
             RiskRule.ACCESS_CONTROL_WEAKENED,
             "each team's Redis user can list the other teams' keys and channels, as in NovaCron 3.7",
             "make sure that those names contain no secrets, such as session IDs",
         )
     if "+@all" in old and "-client|tracking" in new:
-        yield Risk(
+        yield Finding(
             RiskRule.ACCESS_REVOKED,
             "the teams' Redis users can no longer run SCAN, RANDOMKEY, PUBSUB, CLIENT TRACKING or any other "
             "command that docs/guides/redis.md does not allow",
@@ -267,7 +276,7 @@ def redis_user_commands_changed(review: ObjectReview) -> Iterator[Risk]:
 
 
 @on_apply
-def api_tokens_follow_an_empty_entry(review: ObjectReview) -> Iterator[Risk]:
+def api_tokens_follow_an_empty_entry(review: ObjectReview) -> Iterator[Finding]:
     is_token_list = (
         review.is_a("ExternalSecret.external-secrets.io") and review.object.name == names.API_TOKENS
     )
@@ -275,13 +284,13 @@ def api_tokens_follow_an_empty_entry(review: ObjectReview) -> Iterator[Risk]:
         return
     old, new = review.old_and_new("spec.target.deletionPolicy")
     if new == "Merge" != old:
-        yield Risk(
+        yield Finding(
             RiskRule.ACCESS_REVOKED,
             "if the entry in the secret store is empty or deleted, all API tokens stop working",
             "make sure that the entry has every token that you need",
         )
     elif old == "Merge" and new in (None, "Retain"):
-        yield Risk(
+        yield Finding(
             RiskRule.ACCESS_CONTROL_WEAKENED,
             "the last API token stays valid if you remove it from the secret store, or delete its entry",
             "to revoke the last token, replace it with a new one",
@@ -304,8 +313,8 @@ def _plain_values(secret: Manifest | None) -> set[str]:
 
 
 @on_apply
-def plaintext_secret_committed(review: ObjectReview) -> Iterator[Risk]:
+def plaintext_secret_committed(review: ObjectReview) -> Iterator[Finding]:
     if review.is_a("Secret") and _plain_values(review.new) - _plain_values(review.old):
         consequence = "everyone who can read the repository or its history can read its values"
         fix = "provide the values with External Secrets or Sealed Secrets, and then rotate them"
-        yield Risk(RiskRule.SECRET_IN_GIT, consequence, fix)
+        yield Finding(RiskRule.SECRET_IN_GIT, consequence, fix)

@@ -12,14 +12,15 @@ from typing import Any, Final, NamedTuple
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, mappings, string_set, text, value_at
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.contract.version_order import is_older, version_numbers
 from charts_py.resources.mesh import client_identity
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.entry_points import added_ranges, covers_every_address
-from charts_py.review.model import REGION, WORKLOADS, ObjectReview, Risk
+from charts_py.review.model import REGION, WORKLOADS, ObjectReview
 from charts_py.review.pod_index import PodIndex, deleted_pods, remaining_pods
 from charts_py.review.rule_registry import on_apply
 
@@ -33,22 +34,22 @@ _NETWORK_LISTS: Final = {
 _REFUSES_UNLISTED_PROXIES_SINCE: Final = "4.0.0"
 
 
-def _turned_off(consequence: str, fix: str) -> Risk:
-    return Risk(RiskRule.ACCESS_CONTROL_WEAKENED, consequence, fix)
+def _turned_off(consequence: str, fix: str) -> Finding:
+    return Finding(RiskRule.ACCESS_CONTROL_WEAKENED, consequence, fix)
 
 
-def _widened(consequence: str, additions: set[str]) -> Iterator[Risk]:
+def _widened(consequence: str, additions: set[str]) -> Iterator[Finding]:
     if additions:
-        yield Risk(
+        yield Finding(
             RiskRule.ACCESS_CONTROL_WEAKENED,
             f"{consequence}: {', '.join(sorted(additions))}",
             "make sure that you trust them",
-            reduced_severity=Severity.WARNING,
+            severity=Severity.WARNING,
         )
 
 
 @on_apply
-def region_access_weakened(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def region_access_weakened(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """Read the NovaCronRegion, because these settings reach many objects, some of them in Karmada."""
     if not review.is_a(REGION):
         return
@@ -64,7 +65,7 @@ def region_access_weakened(review: ObjectReview, cluster: ClusterChange) -> Iter
 
 
 @on_apply
-def sign_on_patched(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def sign_on_patched(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """Report the changes to the API's pods that the NovaCronRegion does not show."""
     if not _updates_workload(review, names.API):
         return
@@ -75,7 +76,7 @@ def sign_on_patched(review: ObjectReview, cluster: ClusterChange) -> Iterator[Ri
             yield risk
 
 
-def _sign_on_risks(old: Any, new: Any, manifest: Manifest | None) -> Iterator[Risk]:
+def _sign_on_risks(old: Any, new: Any, manifest: Manifest | None) -> Iterator[Finding]:
     proxy = text(old, "proxy")
     if not proxy:
         return
@@ -95,7 +96,7 @@ def _sign_on_risks(old: Any, new: Any, manifest: Manifest | None) -> Iterator[Ri
     yield from _widened("more groups get the API's reader role", string_set(new, "readers") - readers)
 
 
-def _network_risks(old: Any, new: Any) -> Iterator[Risk]:
+def _network_risks(old: Any, new: Any) -> Iterator[Finding]:
     if value_at(new, "dnsAnywhere") and not value_at(old, "dnsAnywhere"):
         yield _turned_off(
             "network.dnsAnywhere allows DNS queries to every address",
@@ -141,7 +142,7 @@ class _KeyGrant(NamedTuple):
 
 
 @on_apply
-def etcd_access_weakened(review: ObjectReview) -> Iterator[Risk]:
+def etcd_access_weakened(review: ObjectReview) -> Iterator[Finding]:
     """Read what the members enforce, because a patch or a rollback can remove their list."""
     if not _updates_workload(review, names.CONSENSUS) or _accepts_anonymous_clients(review.old):
         return
@@ -175,7 +176,7 @@ def etcd_access_weakened(review: ObjectReview) -> Iterator[Risk]:
 
 
 @on_apply
-def etcd_access_restricted(review: ObjectReview) -> Iterator[Risk]:
+def etcd_access_restricted(review: ObjectReview) -> Iterator[Finding]:
     """Report who keeps which keys when the members start to enforce a list, as in an upgrade from 3.7."""
     if not _updates_workload(review, names.CONSENSUS) or _key_grants(review.old) is not None:
         return
@@ -194,7 +195,7 @@ def etcd_access_restricted(review: ObjectReview) -> Iterator[Risk]:
         ", ".join(sorted({grant.describe(in_mesh) for grant in grants}))
         or "none of your clients may use a key"
     )
-    yield Risk(
+    yield Finding(
         RiskRule.TRAFFIC_DENIED,
         f"{clients} lose their access to all etcd keys, to membership changes and to snapshots. From now on, "
         f"{remaining}. The regional API keeps api/, and the members and the operator keep full access",
@@ -203,7 +204,7 @@ def etcd_access_restricted(review: ObjectReview) -> Iterator[Risk]:
 
 
 @on_apply
-def mesh_client_locked_out(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def mesh_client_locked_out(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """Report the ServiceAccounts that lose their last entry, unless their workloads are deleted too."""
     if not _updates_workload(review, names.CONSENSUS):
         return
@@ -219,7 +220,7 @@ def mesh_client_locked_out(review: ObjectReview, cluster: ClusterChange) -> Iter
         if _has_pods(client, cluster.index(remaining_pods)) or not _has_pods(
             client, cluster.index(deleted_pods)
         ):
-            yield Risk(
+            yield Finding(
                 RiskRule.TRAFFIC_DENIED,
                 f"the ServiceAccount {client} loses access to every etcd key",
                 "if a client still uses it, keep an entry with its name and namespace in consensus.rights",
@@ -248,7 +249,7 @@ def _has_sidecar(workload: Manifest | None) -> bool:
 
 
 @on_apply
-def image_policy_widened(review: ObjectReview) -> Iterator[Risk]:
+def image_policy_widened(review: ObjectReview) -> Iterator[Finding]:
     if not review.updated or review.object.name != names.IMAGE_POLICY:
         return
 

@@ -29,7 +29,7 @@ def objects(*rights):
 
 def test_entry_that_loses_its_namespace_moves_from_the_service_account_to_a_certificate():
     found = risks(objects(WEB), objects(KeyRight(name="web", prefix="shop/", may="write")))
-    assert {risk.rule.id: risk.consequence for risk in found} == {
+    assert {risk.rule: risk.problem for risk in found} == {
         "access-control-weakened": "etcd clients gain permissions: a certificate for web may write shop/ on "
         "connections that bypass the sidecar",
         "traffic-denied": "the ServiceAccount shop/web loses access to every etcd key",
@@ -56,9 +56,9 @@ def test_rollback_to_members_without_a_list_is_a_single_danger():
 
 def test_first_list_names_who_loses_and_who_keeps_access():
     (risk,) = risks(unrestricted(), objects(WEB)[:1])
-    assert risk.rule.id == "traffic-denied"
-    assert risk.consequence.startswith("the clients that the mesh admits")
-    assert "From now on, shop/web may write shop/." in risk.consequence
+    assert risk.rule == "traffic-denied"
+    assert risk.problem.startswith("the clients that the mesh admits")
+    assert "From now on, shop/web may write shop/." in risk.problem
 
 
 def test_removing_the_identity_policy_is_a_danger_while_the_members_rely_on_it():

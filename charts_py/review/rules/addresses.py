@@ -7,12 +7,13 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from charts_py.contract.accessors import mappings, string_map, text
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.connections.addresses import Address, addresses_in, own_addresses
-from charts_py.review.model import Effect, ObjectReview, Risk
+from charts_py.review.model import Effect, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.pod_references import references_to
 from charts_py.review.rule_registry import on_apply, on_prune
@@ -28,7 +29,7 @@ class _Use(NamedTuple):
 
 @on_apply
 @on_prune
-def address_no_longer_resolves(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def address_no_longer_resolves(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if not review.is_a("Service") or review.old is None:
         return
     if review.new is not None and not any(review.changed("spec.ports")):
@@ -43,11 +44,11 @@ def address_no_longer_resolves(review: ObjectReview, cluster: ClusterChange) -> 
 
     consequence = f"these addresses stop working: {join_truncated(sorted(broken), _LISTED_USES)}"
     doubt = _doubt(review.object, cluster) if review.new is None else ""
-    yield Risk(
+    yield Finding(
         RiskRule.REFERENCE_BROKEN,
         f"{consequence}, unless {doubt}" if doubt else consequence,
         "update or remove the addresses in the same change",
-        reduced_severity=Severity.WARNING if doubt else None,
+        severity=Severity.WARNING if doubt else Severity.DANGER,
     )
 
 

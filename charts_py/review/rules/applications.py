@@ -10,12 +10,13 @@ from charts_py.contract.accessors import mapping, value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.argocd import pruning
 from charts_py.contract.argocd.application import ArgoApplication
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.resources.argocd.projects import Grants
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import APPLICATION, PROJECT, ObjectReview, Risk
+from charts_py.review.model import APPLICATION, PROJECT, ObjectReview
 from charts_py.review.rule_registry import on_apply, on_prune
 
 _MAX_LISTED: Final = 5
@@ -28,16 +29,16 @@ _RECORD_ADVICE: Final = (
 )
 
 
-def emptied_risks(review: ObjectReview) -> tuple[Risk, ...]:
+def emptied_risks(review: ObjectReview) -> tuple[Finding, ...]:
     """Return the risks of removing an object from an Application that keeps no objects except hooks."""
     if review.unprunable or not pruning.after_removal(review.old or {}).deleted:
         return ()
     consequence = "its Application has no objects left, and Argo CD prunes them all"
     fix = "make sure that you mean to remove all of them, and that no condition or path is mistyped"
-    return (Risk(RiskRule.APPLICATION_EMPTIED, consequence, fix),)
+    return (Finding(RiskRule.APPLICATION_EMPTIED, consequence, fix),)
 
 
-def delete_hook_risks(objects: Iterable[Manifest]) -> tuple[Risk, ...]:
+def delete_hook_risks(objects: Iterable[Manifest]) -> tuple[Finding, ...]:
     """Return the risks of deleting an Application whose sources contain these objects."""
     hooks = set()
     for manifest in objects:
@@ -50,11 +51,11 @@ def delete_hook_risks(objects: Iterable[Manifest]) -> tuple[Risk, ...]:
         f"{join_truncated(sorted(hooks), _MAX_LISTED)}"
     )
     fix = "remove the hooks, and let every cluster sync that change before you delete the Application"
-    return (Risk(RiskRule.DELETE_HOOK_RUNS, consequence, fix),)
+    return (Finding(RiskRule.DELETE_HOOK_RUNS, consequence, fix),)
 
 
 @on_prune
-def application_deleted(review: ObjectReview) -> Iterator[Risk]:
+def application_deleted(review: ObjectReview) -> Iterator[Finding]:
     if not review.is_a(APPLICATION, "ApplicationSet.argoproj.io") or review.old is None:
         return
     application = ArgoApplication(manifest=review.old)
@@ -67,21 +68,21 @@ def application_deleted(review: ObjectReview) -> Iterator[Risk]:
         cascades = not preserves and not review.built_in
     deploys_chart = any("chart" in fields for fields in review.configurations[0].values())
     if cascades:
-        yield Risk(
+        yield Finding(
             RiskRule.DATA_DELETED,
             "its resources finalizer makes Argo CD delete everything that it deployed, including PVCs",
             "to keep them, remove the finalizer or set preserveResourcesOnDeletion, and let that sync first",
         )
     elif deploys_chart or not review.built_in:  # The objects of the others have their own verdicts.
         consequence = "the objects that it deployed keep running, and receive no updates"
-        yield Risk(RiskRule.LEFT_RUNNING, consequence, "delete them manually when you no longer need them")
+        yield Finding(RiskRule.LEFT_RUNNING, consequence, "delete them manually when you no longer need them")
     elif application.automates("allowEmpty"):
         consequence = "the objects that this emptied Application has not pruned yet stay in the cluster"
-        yield Risk(RiskRule.RECORD_DROPPED, consequence, _RECORD_ADVICE, reduced_severity=Severity.WARNING)
+        yield Finding(RiskRule.RECORD_DROPPED, consequence, _RECORD_ADVICE, severity=Severity.WARNING)
 
 
 @on_apply
-def handover_record_dropped(review: ObjectReview) -> Iterator[Risk]:
+def handover_record_dropped(review: ObjectReview) -> Iterator[Finding]:
     if review.is_a(APPLICATION) and review.updated:
         old, new = (argo.annotation_values(side, labels.HANDOVER) for side in (review.old, review.new))
         if old - new:
@@ -89,11 +90,11 @@ def handover_record_dropped(review: ObjectReview) -> Iterator[Risk]:
                 "its previous owner can delete it or revert its objects where the handover is incomplete"
             )
             fix = "make sure that its rollout has reached every region"
-            yield Risk(RiskRule.RECORD_DROPPED, consequence, fix, reduced_severity=Severity.WARNING)
+            yield Finding(RiskRule.RECORD_DROPPED, consequence, fix, severity=Severity.WARNING)
 
 
 @on_apply
-def project_narrowed(review: ObjectReview) -> Iterator[Risk]:
+def project_narrowed(review: ObjectReview) -> Iterator[Finding]:
     if not (review.is_a(PROJECT) and review.built_in and review.updated):
         return
     old, new = _grants(review.old), _grants(review.new)
@@ -106,11 +107,11 @@ def project_narrowed(review: ObjectReview) -> Iterator[Risk]:
         consequence = (
             f"the project stops allowing {listed}, so Argo CD can no longer prune what is left there"
         )
-        yield Risk(RiskRule.RECORD_DROPPED, consequence, _RECORD_ADVICE, reduced_severity=Severity.WARNING)
+        yield Finding(RiskRule.RECORD_DROPPED, consequence, _RECORD_ADVICE, severity=Severity.WARNING)
 
 
 @on_apply
-def project_enters_other_namespace(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def project_enters_other_namespace(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """Compare a hand-written AppProject with the others. `review/fleet/` compares the generated ones."""
     if review.is_a(PROJECT) and not review.built_in:
         projects = {ObjectId.of(project).name: _grants(project) for project in cluster.remaining(PROJECT)}
@@ -118,13 +119,13 @@ def project_enters_other_namespace(review: ObjectReview, cluster: ClusterChange)
         yield from entered_namespaces(review, projects)
 
 
-def entered_namespaces(review: ObjectReview, projects: Mapping[str, Grants]) -> Iterator[Risk]:
+def entered_namespaces(review: ObjectReview, projects: Mapping[str, Grants]) -> Iterator[Finding]:
     """Yield a risk for each namespace that an AppProject gains, and that one of `projects` already had."""
     known = _grants(review.old).namespace_names
     gained = {pair for pair in _grants(review.new).namespaces if pair[1] not in known}
     for name, grants in sorted(projects.items()):
         for namespace in sorted({namespace for _, namespace in gained & grants.namespaces}):
-            yield Risk(
+            yield Finding(
                 RiskRule.MORE_RIGHTS,
                 f"it gains the namespace {namespace} of the project {name}, so its pods can read the Secrets "
                 "there",

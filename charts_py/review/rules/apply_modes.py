@@ -14,10 +14,11 @@ from typing import Any
 from charts_py.contract.accessors import mapping, mappings, string_map, text, texts
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.argocd.application import ArgoApplication
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.labels import LAST_APPLIED
 from charts_py.contract.manifest import MAX_ANNOTATION_BYTES, Manifest, ObjectId, qualified_kind
-from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.model import APPLICATION, ObjectReview, Risk
+from charts_py.contract.risks import RiskRule
+from charts_py.review.model import APPLICATION, ObjectReview
 from charts_py.review.pod_references import CLAIM
 from charts_py.review.rule_registry import on_apply
 from charts_py.validation.argocd_project import entry_matches
@@ -40,7 +41,7 @@ def _mode(manifest: Manifest | None, application: ArgoApplication) -> _Mode:
 
 
 @on_apply
-def object_conflicts_with_apply_mode(review: ObjectReview) -> Iterator[Risk]:
+def object_conflicts_with_apply_mode(review: ObjectReview) -> Iterator[Finding]:
     manifest = review.new
     if manifest is None or review.applied_manually:
         return
@@ -55,11 +56,11 @@ def object_conflicts_with_apply_mode(review: ObjectReview) -> Iterator[Risk]:
     else:
         # If the old version was too large as well, someone may sync it with other options.
         is_proven = review.old is None or _refusal(review.old, application.definition, "it") is None
-    yield risk if is_proven else replace(risk, reduced_severity=Severity.WARNING)
+    yield risk if is_proven else replace(risk, severity=Severity.WARNING)
 
 
 @on_apply
-def new_apply_mode_conflicts_with_objects(review: ObjectReview) -> Iterator[Risk]:
+def new_apply_mode_conflicts_with_objects(review: ObjectReview) -> Iterator[Finding]:
     if not review.is_a(APPLICATION) or review.old is None or review.new is None:
         return
     old, new = ArgoApplication(manifest=review.old), ArgoApplication(manifest=review.new)
@@ -72,11 +73,11 @@ def new_apply_mode_conflicts_with_objects(review: ObjectReview) -> Iterator[Risk
     for manifest in application.read_objects():
         risk = _refusal(manifest, new, str(ObjectId.of(manifest)))
         if risk is not None and _mode(manifest, old) is not _mode(manifest, new):
-            yield replace(risk, reduced_severity=Severity.WARNING) if skips_unchanged else risk
+            yield replace(risk, severity=Severity.WARNING) if skips_unchanged else risk
 
 
 @on_apply
-def server_side_apply_refuses_old_faults(review: ObjectReview) -> Iterator[Risk]:
+def server_side_apply_refuses_old_faults(review: ObjectReview) -> Iterator[Finding]:
     manifests = list(filter(argo.sync_phases, _newly_server_side(review)))
     context = review.region_objects.validation_context() if manifests else None
     if context is not None:
@@ -107,16 +108,16 @@ def _newly_server_side(review: ObjectReview) -> Iterator[Manifest]:
 
 
 @on_apply
-def ignored_managed_fields_are_applied(review: ObjectReview) -> Iterator[Risk]:
+def ignored_managed_fields_are_applied(review: ObjectReview) -> Iterator[Finding]:
     if not review.is_a(APPLICATION):
         return
     for kind in sorted(_kinds_with_managed_fields(review.new) - _kinds_with_managed_fields(review.old)):
-        yield Risk(
+        yield Finding(
             RiskRule.APPLY_FAILS,
             f"RespectIgnoreDifferences copies the ignored managedFields of each existing {kind} into a "
             "server-side apply, so the sync fails",
             "remove metadata.managedFields from ignoreDifferences",
-            reduced_severity=Severity.WARNING,
+            severity=Severity.WARNING,
         )
 
 
@@ -139,12 +140,12 @@ def _respected_differences(application: ArgoApplication) -> list[Mapping[str, An
     return mappings(application.manifest, "spec", "ignoreDifferences")
 
 
-def _refusal(manifest: Manifest, application: ArgoApplication, subject: str) -> Risk | None:
+def _refusal(manifest: Manifest, application: ArgoApplication, subject: str) -> Finding | None:
     if not argo.sync_phases(manifest):
         return None
     mode = _mode(manifest, application)
     if mode is _Mode.CLIENT_SIDE and (size := _client_side_bytes(manifest)) > MAX_ANNOTATION_BYTES:
-        return Risk(
+        return Finding(
             RiskRule.APPLY_FAILS,
             f"the sync fails because {subject} is too large for client-side apply, which needs "
             f"{size // 1024} KiB of annotations where the limit is 256 KiB",
@@ -157,7 +158,7 @@ def _refusal(manifest: Manifest, application: ArgoApplication, subject: str) -> 
         return None
     if any(entry_matches(entry, ObjectId.of(manifest)) for entry in _respected_differences(application)):
         return None
-    return Risk(
+    return Finding(
         RiskRule.APPLY_FAILS,
         f"once {subject} exists, a sync fails because Replace=true removes the immutable {field} that "
         "Kubernetes has set",

@@ -7,11 +7,12 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract.accessors import integer, mapping, mappings, value_at
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, qualified_kind
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.contract.schema.quantity import is_smaller, parse_quantity
 from charts_py.review.ignored_differences import covers, matching_rules
-from charts_py.review.model import POSTGRESQL, REDIS, WORKLOADS, ObjectReview, Risk
+from charts_py.review.model import POSTGRESQL, REDIS, WORKLOADS, ObjectReview
 from charts_py.review.restart import format_pod_count
 from charts_py.review.rule_registry import on_apply
 
@@ -42,7 +43,7 @@ _LARGE_GROWTH_FACTOR: Final = 2
 
 
 @on_apply
-def scaled_down_or_paused(review: ObjectReview) -> Iterator[Risk]:
+def scaled_down_or_paused(review: ObjectReview) -> Iterator[Finding]:
     if not review.updated:
         return
     kind = qualified_kind(review.object)
@@ -51,12 +52,12 @@ def scaled_down_or_paused(review: ObjectReview) -> Iterator[Risk]:
         unset = 1 if kind in AUTOSCALERS else -1
         old, new = (integer(side, *path.split("."), default=unset) for side in (review.old, review.new))
         if new == 0 != old and not _has_rollout(review):
-            yield Risk(
+            yield Finding(
                 RiskRule.SCALED_TO_ZERO, "all of its pods stop", "make sure that nothing depends on them"
             )
         elif 0 < new < old:
             consequence = f"{path} drops from {old} to {new}"
-            yield Risk(
+            yield Finding(
                 RiskRule.FEWER_PODS_AT_LEAST,
                 consequence,
                 f"make sure that {format_pod_count(new)} can carry the load",
@@ -65,11 +66,11 @@ def scaled_down_or_paused(review: ObjectReview) -> Iterator[Risk]:
         field, value = _PAUSED[kind]
         before, after = review.old_and_new(field)
         if after == value != before:
-            yield Risk(
+            yield Finding(
                 RiskRule.SCALED_TO_ZERO,
                 f"setting {field[-1]} to {json.dumps(value)} stops it",
                 "make sure that nothing depends on it",
-                reduced_severity=Severity.WARNING if review.is_a("CronJob.batch") else None,
+                severity=Severity.WARNING if review.is_a("CronJob.batch") else Severity.DANGER,
             )
 
 
@@ -82,22 +83,24 @@ def _has_rollout(review: ObjectReview) -> bool:
 
 
 @on_apply
-def capacity_reduced(review: ObjectReview) -> Iterator[Risk]:
+def capacity_reduced(review: ObjectReview) -> Iterator[Finding]:
     fix = "make sure that the new limit covers the peak load"
     old, new = review.old_and_new("spec.maxReplicas")
     if review.is_a(*AUTOSCALERS) and is_smaller(new, old):
-        yield Risk(RiskRule.CAPACITY_REDUCED, f"spec.maxReplicas drops from {old} to {new}", fix)
+        yield Finding(RiskRule.CAPACITY_REDUCED, f"spec.maxReplicas drops from {old} to {new}", fix)
     if path := _LIMITS.get(qualified_kind(review.object)):
         # NovaCron derives its quotas from the workloads, so they shrink only when the workloads do.
         is_derived = review.built_in and review.is_a("ResourceQuota")
         old_limits, new_limits = map(mapping, review.old_and_new(path))
         for name, old in old_limits.items():
             if is_smaller(new := new_limits.get(name), old) and not is_derived:
-                yield Risk(RiskRule.CAPACITY_REDUCED, f"the limit for {name} drops from {old} to {new}", fix)
+                yield Finding(
+                    RiskRule.CAPACITY_REDUCED, f"the limit for {name} drops from {old} to {new}", fix
+                )
 
 
 @on_apply
-def alerts_removed(review: ObjectReview) -> Iterator[Risk]:
+def alerts_removed(review: ObjectReview) -> Iterator[Finding]:
     if review.is_a("PrometheusRule.monitoring.coreos.com"):
         before, after = (
             {str(each["alert"]) for each in side.values() if "alert" in each}
@@ -105,11 +108,11 @@ def alerts_removed(review: ObjectReview) -> Iterator[Risk]:
         )
         if before - after:
             consequence = f"these alerts are removed: {', '.join(sorted(before - after))}"
-            yield Risk(RiskRule.MONITORING_REMOVED, consequence, "make sure that you do not need them")
+            yield Finding(RiskRule.MONITORING_REMOVED, consequence, "make sure that you do not need them")
 
 
 @on_apply
-def update_stops_all_pods(review: ObjectReview) -> Iterator[Risk]:
+def update_stops_all_pods(review: ObjectReview) -> Iterator[Finding]:
     if not review.updated:
         return
     old, new = review.old_and_new("spec.strategy.type")
@@ -118,11 +121,11 @@ def update_stops_all_pods(review: ObjectReview) -> Iterator[Risk]:
     if not review.is_a("Deployment.apps") or new != "Recreate":
         return
     if (old != new or is_restarted) and _may_have_pods(review):
-        yield Risk(
+        yield Finding(
             RiskRule.DOWNTIME_ON_UPDATE,
             "with the Recreate strategy, all pods stop before new ones start",
             _downtime_advice(review.new),
-            reduced_severity=Severity.NOTICE if old == new else None,
+            severity=Severity.NOTICE if old == new else Severity.DANGER,
         )
 
 
@@ -146,14 +149,14 @@ def _downtime_advice(deployment: Manifest | None) -> str:
 
 
 @on_apply
-def budget_allows_full_eviction(review: ObjectReview) -> Iterator[Risk]:
+def budget_allows_full_eviction(review: ObjectReview) -> Iterator[Finding]:
     if (
         review.is_a("PodDisruptionBudget.policy")
         and review.updated
         and _allows_full_eviction(review.new)
         and not _allows_full_eviction(review.old)
     ):
-        yield Risk(
+        yield Finding(
             RiskRule.BUDGET_REMOVED, "a node drain can evict all of its pods at once", "keep the old budget"
         )
 
@@ -166,7 +169,7 @@ def _allows_full_eviction(budget: Manifest | None) -> bool:
 
 
 @on_apply
-def container_safeguards_reduced(review: ObjectReview) -> Iterator[Risk]:
+def container_safeguards_reduced(review: ObjectReview) -> Iterator[Finding]:
     before, after = review.changed_configurations
     for path in (path for path in before if path in after):
         old, new = before[path], after[path]
@@ -174,27 +177,27 @@ def container_safeguards_reduced(review: ObjectReview) -> Iterator[Risk]:
             continue
         for probe, consequence in _PROBES.items():
             if value_at(old, probe) and not value_at(new, probe):
-                yield Risk(RiskRule.PROBE_REMOVED, consequence, f"keep {probe}")
+                yield Finding(RiskRule.PROBE_REMOVED, consequence, f"keep {probe}")
         old_grace, new_grace = (
             integer(side, "terminationGracePeriodSeconds", default=_DEFAULT_GRACE_SECONDS)
             for side in (old, new)
         )
         if new_grace < old_grace:
             consequence = f"a terminating pod is killed after {new_grace} s instead of {old_grace} s"
-            yield Risk(
+            yield Finding(
                 RiskRule.LESS_TIME_TO_END, consequence, "make sure that the containers shut down in time"
             )
         yield from _resources(mapping(old, "resources"), mapping(new, "resources"))
 
 
-def _resources(old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[Risk]:
+def _resources(old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[Finding]:
     old_value, new_value = value_at(old, "limits", "memory"), value_at(new, "limits", "memory")
     if is_smaller(new_value, old_value):
         consequence = (
             f"the memory limit drops from {old_value} to {new_value}, "
             "and a container that uses more is killed"
         )
-        yield Risk(RiskRule.LESS_MEMORY, consequence, "check the peak memory usage")
+        yield Finding(RiskRule.LESS_MEMORY, consequence, "check the peak memory usage")
     for name, old_value in mapping(old, "requests").items():
         new_value = value_at(new, "requests", name)
         before, after = parse_quantity(old_value), parse_quantity(new_value)
@@ -203,6 +206,6 @@ def _resources(old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[Risk]
                 f"the {name} request grows from {old_value} to {new_value}, "
                 "and pods stay Pending if no node has room"
             )
-            yield Risk(
+            yield Finding(
                 RiskRule.LARGER_PODS, consequence, "make sure that old and new pods fit during the rollout"
             )

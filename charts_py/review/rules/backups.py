@@ -12,10 +12,11 @@ from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, sequence, string_set, value_at
 from charts_py.contract.backup_coverage.declared import EXCLUDES_ANNOTATION, Exclusion, declared_claims
 from charts_py.contract.backup_coverage.records import Selection
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, qualified_kind
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import POSTGRESQL, ObjectReview, Risk
+from charts_py.review.model import POSTGRESQL, ObjectReview
 from charts_py.review.postgresql import archive_of
 from charts_py.review.rule_registry import on_apply
 
@@ -45,22 +46,22 @@ _STOPPING_VALUES: Final = {
 }
 """The values that stop backups."""
 
-_PAUSED_FOR_RECOVERY: Final = Risk(
+_PAUSED_FOR_RECOVERY: Final = Finding(
     RiskRule.BACKUPS_END,
     "backups pause while the region is being restored",
     "remove backup.recovering as soon as the restore has finished",
-    reduced_severity=Severity.WARNING,
+    severity=Severity.WARNING,
 )
 
 
 _MOVE_GUIDE: Final = "docs/guides/postgresql.md#move-the-archive"
 
-_LOCATION_MOVES: Final = Risk(
+_LOCATION_MOVES: Final = Finding(
     RiskRule.BACKUPS_OUT_OF_SIGHT,
     "the backups at the old location can no longer be restored from here, and no longer expire",
     "copy them to the new location, or keep the old location until they have expired",
 )
-_STANDBY_MOVES: Final = Risk(
+_STANDBY_MOVES: Final = Finding(
     RiskRule.BACKUPS_OUT_OF_SIGHT,
     "this region reads its source's archive from a new location, and a standby stops replicating if it has "
     "not replayed all of the old one",
@@ -74,7 +75,7 @@ def is_for_recovery(review: ObjectReview, version: Manifest | None) -> bool:
 
 
 @on_apply
-def backup_location_or_retention_changed(review: ObjectReview) -> Iterator[Risk]:
+def backup_location_or_retention_changed(review: ObjectReview) -> Iterator[Finding]:
     kind = qualified_kind(review.object)
     if review.updated and any(
         old and old != new for old, new in map(review.old_and_new, _ADDRESSES.get(kind, ()))
@@ -85,7 +86,7 @@ def backup_location_or_retention_changed(review: ObjectReview) -> Iterator[Risk]
         old, new = review.old_and_new(_RETENTION[kind])
         has_archive = kind == _OBJECT_STORE or value_at(review.old, "spec", "backup", "barmanObjectStore")
         if has_archive and _expires_sooner(old, new) and not is_for_recovery(review, review.old):
-            yield Risk(
+            yield Finding(
                 RiskRule.DATA_DELETED,
                 f"the next backup deletes the base backups and WAL files that a recovery window of {new} "
                 "does not need",
@@ -94,7 +95,7 @@ def backup_location_or_retention_changed(review: ObjectReview) -> Iterator[Risk]
         elif old != new:
             consequence = f"backup retention changes from {old or 'the default'} to {new or 'the default'}"
             fix = "check it against how far back you must be able to restore"
-            yield Risk(RiskRule.BACKUPS_KEPT_DIFFERENTLY, consequence, fix)
+            yield Finding(RiskRule.BACKUPS_KEPT_DIFFERENTLY, consequence, fix)
 
 
 def _expires_sooner(old: object, new: object) -> bool:
@@ -109,7 +110,7 @@ def _retention_days(policy: object) -> float:
 
 
 @on_apply
-def postgresql_archive_moved(review: ObjectReview) -> Iterator[Risk]:
+def postgresql_archive_moved(review: ObjectReview) -> Iterator[Finding]:
     if not review.is_a(POSTGRESQL):
         return
     old, new = archive_of(review.old), archive_of(review.new)
@@ -121,7 +122,7 @@ def postgresql_archive_moved(review: ObjectReview) -> Iterator[Risk]:
         return
     buckets = ["backup.bucket", "backup.crossRegion"]
     source, target = buckets if new.store == names.POSTGRESQL_CROSS_REGION else reversed(buckets)
-    yield Risk(
+    yield Finding(
         RiskRule.BACKUPS_OUT_OF_SIGHT,
         f"the database starts to reach {target}, where it has no backup until the next base backup ends. "
         f"Its earlier archive stays in {source}, and no longer expires",
@@ -130,7 +131,7 @@ def postgresql_archive_moved(review: ObjectReview) -> Iterator[Risk]:
 
 
 @on_apply
-def backups_stopped_or_narrowed(review: ObjectReview) -> Iterator[Risk]:
+def backups_stopped_or_narrowed(review: ObjectReview) -> Iterator[Finding]:
     if not review.updated:
         return
     fix = "make sure that another backup covers the same data"
@@ -141,21 +142,21 @@ def backups_stopped_or_narrowed(review: ObjectReview) -> Iterator[Risk]:
         if is_for_recovery(review, review.new) and not path.startswith("spec.template."):
             yield _PAUSED_FOR_RECOVERY
         else:
-            yield Risk(RiskRule.BACKUPS_END, f"setting {path} to {json.dumps(value)} stops backups", fix)
+            yield Finding(RiskRule.BACKUPS_END, f"setting {path} to {json.dumps(value)} stops backups", fix)
     if review.is_a(POSTGRESQL) and _archives_wal(review.old) and not _archives_wal(review.new):
-        yield Risk(RiskRule.BACKUPS_END, "WAL archiving stops, and with it point-in-time recovery", fix)
+        yield Finding(RiskRule.BACKUPS_END, "WAL archiving stops, and with it point-in-time recovery", fix)
     if not review.is_a(_SCHEDULE):
         return
     for suffix in ("Namespaces", "Resources"):
         if lost := _no_longer_included(review, suffix):
             consequence = f"backups no longer include these {suffix.lower()}: {', '.join(sorted(lost))}"
-            yield Risk(RiskRule.BACKUPS_END, consequence, fix)
+            yield Finding(RiskRule.BACKUPS_END, consequence, fix)
     if review.turns_off("spec.template.hooks"):
-        yield Risk(RiskRule.SNAPSHOT_WITHOUT_HOOK, "snapshots are only crash-consistent", "keep the hooks")
+        yield Finding(RiskRule.SNAPSHOT_WITHOUT_HOOK, "snapshots are only crash-consistent", "keep the hooks")
 
 
 @on_apply
-def public_password_refused(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def public_password_refused(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """This is only a warning, because the manifests do not show which password a cluster has."""
     is_added = (
         review.old is None
@@ -163,16 +164,16 @@ def public_password_refused(review: ObjectReview, cluster: ClusterChange) -> Ite
         and review.object.name == names.BACKUP_PASSWORD_POLICY
     )
     if is_added and any(cluster.previous(_SCHEDULE)):
-        yield Risk(
+        yield Finding(
             RiskRule.BACKUPS_END,
             "if the cluster has Velero's public password, backups stop until you replace it",
             f"run `novacron doctor --cluster`, and follow {names.BACKUP_PASSWORD_GUIDE} if it says so",
-            reduced_severity=Severity.WARNING,
+            severity=Severity.WARNING,
         )
 
 
 @on_apply
-def backups_widened(review: ObjectReview) -> Iterator[Risk]:
+def backups_widened(review: ObjectReview) -> Iterator[Finding]:
     if not (review.updated and review.is_a(_SCHEDULE)):
         return
     before, after = _selection(review.old), _selection(review.new)
@@ -181,7 +182,7 @@ def backups_widened(review: ObjectReview) -> Iterator[Risk]:
         each for each in candidates if after.includes_namespace(each) and not before.includes_namespace(each)
     ]
     if added:
-        yield Risk(
+        yield Finding(
             RiskRule.BACKUPS_WIDENED,
             "the volumes and Secrets of these namespaces start to reach the bucket: "
             + ", ".join(sorted(added)),
@@ -194,7 +195,7 @@ def _selection(schedule: Manifest | None) -> Selection:
 
 
 @on_apply
-def volume_exclusion_changed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def volume_exclusion_changed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if (
         review.old is None
         or review.new is None
@@ -210,7 +211,7 @@ def volume_exclusion_changed(review: ObjectReview, cluster: ClusterChange) -> It
             continue
         if not after[name]:
             consequence = f"the volume {name} starts to reach the bucket"
-            yield Risk(RiskRule.BACKUPS_WIDENED, consequence, f"keep its label {labels.NO_BACKUP}")
+            yield Finding(RiskRule.BACKUPS_WIDENED, consequence, f"keep its label {labels.NO_BACKUP}")
             continue
 
         consequence = f"the volume {name} is no longer backed up"
@@ -219,7 +220,7 @@ def volume_exclusion_changed(review: ObjectReview, cluster: ClusterChange) -> It
                 f"new PVCs of the template {name} are not backed up; existing ones need the label too"
             )
         fix = f"to keep its backups, remove the label {labels.NO_BACKUP} or its pod's {EXCLUDES_ANNOTATION}"
-        yield Risk(RiskRule.BACKUPS_END, consequence, fix)
+        yield Finding(RiskRule.BACKUPS_END, consequence, fix)
 
 
 def _exclusions(manifest: Manifest) -> dict[str, bool]:
@@ -245,13 +246,13 @@ def _no_longer_included(review: ObjectReview, suffix: str) -> set[str]:
 
 
 @on_apply
-def restore_committed(review: ObjectReview) -> Iterator[Risk]:
+def restore_committed(review: ObjectReview) -> Iterator[Finding]:
     if review.is_a("Restore.velero.io") and review.old is None:
         overwrites = value_at(review.new, "spec", "existingResourcePolicy") == "update"
-        yield Risk(
+        yield Finding(
             RiskRule.BACKUP_RESTORED,
             "Velero restores the backup when this is synced"
             + (" and overwrites existing objects" * overwrites),
             "run restores manually instead of committing them",
-            reduced_severity=None if overwrites else Severity.WARNING,
+            severity=Severity.DANGER if overwrites else Severity.WARNING,
         )

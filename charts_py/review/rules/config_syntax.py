@@ -6,18 +6,19 @@ import json
 from collections.abc import Iterator
 
 from charts_py.contract.accessors import string_map
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule
 from charts_py.inputs.yaml_errors import YamlError
 from charts_py.inputs.yaml_loader import load_value
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import ObjectReview, Risk
+from charts_py.review.model import ObjectReview
 from charts_py.review.renames import name_without_hash
 from charts_py.review.rule_registry import on_apply
 
 
 @on_apply
-def config_stops_parsing(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def config_stops_parsing(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if review.built_in or not review.is_a("ConfigMap"):
         return
 
@@ -27,7 +28,7 @@ def config_stops_parsing(review: ObjectReview, cluster: ClusterChange) -> Iterat
     for key, old_content in string_map(old, "data").items():
         content = new_files.get(key, old_content)
         if content != old_content and not _parses(key, content) and _parses(key, old_content):
-            yield Risk(RiskRule.CONFIG_UNPARSABLE, f"the key {key} no longer parses", "correct its syntax")
+            yield Finding(RiskRule.CONFIG_UNPARSABLE, f"the key {key} no longer parses", "correct its syntax")
 
 
 def _removed_config_maps(cluster: ClusterChange) -> dict[str, Manifest | None]:

@@ -6,15 +6,16 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.connections.addresses import own_addresses
 from charts_py.review.connections.needs import BINDINGS, Block, ClosedPort, Need, Network
 from charts_py.review.connections.other_policies import UNANALYZED_KINDS, unanalyzed_policy
 from charts_py.review.connections.policies import Direction, may_allow
-from charts_py.review.model import NETWORK_POLICY, ObjectReview, Risk
+from charts_py.review.model import NETWORK_POLICY, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.pod_references import references_to
 from charts_py.review.rule_registry import on_apply, on_prune
@@ -47,9 +48,9 @@ class _Outage(NamedTuple):
 
 @on_apply
 @on_prune
-def policy_not_analyzed(review: ObjectReview) -> Iterator[Risk]:
+def policy_not_analyzed(review: ObjectReview) -> Iterator[Finding]:
     if review.is_a(*UNANALYZED_KINDS):
-        yield Risk(
+        yield Finding(
             RiskRule.POLICY_NOT_ANALYZED,
             "this policy was not analyzed, because NovaCron evaluates only Kubernetes NetworkPolicies",
             "check that its pods can still reach DNS, the API server and the Services that they use",
@@ -58,7 +59,7 @@ def policy_not_analyzed(review: ObjectReview) -> Iterator[Risk]:
 
 @on_apply
 @on_prune
-def connection_blocked(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def connection_blocked(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if can_affect_connections(review):
         yield from cluster.index(_risks_by_cause).get(review.object, ())
 
@@ -88,7 +89,7 @@ def _network_settings(identity: ObjectId, workload: Manifest | None) -> object:
     return pod.labels, pod.ports, pod.service_account, settings, configuration
 
 
-def _risks_by_cause(cluster: ClusterChange) -> dict[ObjectId | None, list[Risk]]:
+def _risks_by_cause(cluster: ClusterChange) -> dict[ObjectId | None, list[Finding]]:
     if not any(cluster.remaining(NETWORK_POLICY)):
         return {}
     return _Comparison(cluster).risks_by_cause()
@@ -100,7 +101,7 @@ class _Comparison:
         self._before, self._after = Network(cluster.previous), Network(cluster.remaining)
         self._changed = {each.object for each in cluster.all_changed() if can_affect_connections(each)}
 
-    def risks_by_cause(self) -> dict[ObjectId | None, list[Risk]]:
+    def risks_by_cause(self) -> dict[ObjectId | None, list[Finding]]:
         clients: dict[_Outage, list[str]] = defaultdict(list)
         reported: set[ObjectId] = set()
         for client in self._after.clients.values():
@@ -162,17 +163,17 @@ class _Comparison:
         return next((each for each in suspects if each in self._changed), None)
 
 
-def _port_risk(closed: ClosedPort, block: Block) -> Risk:
+def _port_risk(closed: ClosedPort, block: Block) -> Finding:
     target = block.ports[0].number or block.ports[0].name
-    return Risk(
+    return Finding(
         RiskRule.CONNECTION_BLOCKED,
         f"no NetworkPolicy lets a client reach the target port {target} of the {closed.service}",
         f"allow port {target} instead of {closed.port.number}, because policies match the port of the pod",
-        reduced_severity=Severity.WARNING,
+        severity=Severity.WARNING,
     )
 
 
-def _risk(outage: _Outage, clients: Sequence[str]) -> Risk:
+def _risk(outage: _Outage, clients: Sequence[str]) -> Finding:
     verb = "can no longer" if outage.was_open else "cannot"
     direction = outage.direction.lower()
     consequence = (
@@ -182,9 +183,9 @@ def _risk(outage: _Outage, clients: Sequence[str]) -> Risk:
     if outage.doubt:
         consequence += f"; {outage.doubt}, and may allow it"
     is_danger = outage.was_open and outage.is_proven and not outage.doubt
-    return Risk(
+    return Finding(
         RiskRule.CONNECTION_BLOCKED,
         consequence,
         f"if the connection is needed, add an {direction} rule for it",
-        reduced_severity=None if is_danger else Severity.WARNING,
+        severity=Severity.DANGER if is_danger else Severity.WARNING,
     )

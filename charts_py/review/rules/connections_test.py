@@ -36,7 +36,7 @@ def blocked(unchanged, before, after, kind=None):
     result = set()
     for risk in risks([*CACHE, *unchanged, *before], [*CACHE, *unchanged, *after], kind):
         if risk.rule is RiskRule.CONNECTION_BLOCKED:
-            destination = risk.consequence.partition(" reach ")[2].partition(",")[0]
+            destination = risk.problem.partition(" reach ")[2].partition(",")[0]
             result.add(f"{risk.severity.name.lower()} {destination}")
     return result
 

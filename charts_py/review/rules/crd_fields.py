@@ -10,17 +10,18 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, mappings, text
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import CRD, ObjectReview, Risk
+from charts_py.review.model import CRD, ObjectReview
 from charts_py.review.rule_registry import on_apply
 
 _STANDARD_FIELDS: Final = ("apiVersion", "kind", "metadata")
 
 
 @on_apply
-def crd_field_used_too_early(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def crd_field_used_too_early(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     # Argo CD makes no dry run to compare an object that does not exist yet.
     if review.old is None or review.new is None or not review.application:
         return
@@ -37,7 +38,7 @@ def crd_field_used_too_early(review: ObjectReview, cluster: ClusterChange) -> It
     else:
         additions = sorted(set(_rejected(body, old_schema, "")) - set(_rejected(body, new_schema, "")))
     if additions:
-        yield Risk(
+        yield Finding(
             RiskRule.CRD_FIELD_TOO_EARLY,
             f"it uses {', '.join(additions)}, which this change adds to the CRD {crd.object.name}, so "
             "Argo CD's server-side diff fails on the old CRD, and nothing in the Application is applied",

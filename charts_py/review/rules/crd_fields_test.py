@@ -32,7 +32,7 @@ WITH_COLOR = crd({**SIZE, "color": {}})
 def test_addition_that_the_same_change_uses_is_a_danger(new_crd, new_widget, addition):
     before, after = [crd(SIZE), widget()], [new_crd, new_widget]
     assert ratings(before, after) == {"danger crd-field-too-early"}
-    assert f"it uses {addition}," in risks(before, after)[0].consequence
+    assert f"it uses {addition}," in risks(before, after)[0].problem
 
 
 def test_field_that_is_unused_or_was_added_earlier_has_no_risk():

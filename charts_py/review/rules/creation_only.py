@@ -7,9 +7,10 @@ from typing import Final
 
 from charts_py.contract import clouds
 from charts_py.contract.accessors import mapping
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.labels import INJECT
-from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.model import APPLICATION, POSTGRESQL, ObjectReview, Risk
+from charts_py.contract.risks import RiskRule
+from charts_py.review.model import APPLICATION, POSTGRESQL, ObjectReview
 from charts_py.review.postgresql import major_change
 from charts_py.review.rule_registry import on_apply
 
@@ -21,12 +22,12 @@ _INJECTED_IDENTITIES: Final = (clouds.EKS_ROLE.annotation, clouds.AKS_IDENTITY.a
 """A webhook copies these ServiceAccount annotations into new pods. GKE reads its own for each token."""
 
 
-def _warning(consequence: str, fix: str) -> Risk:
-    return Risk(RiskRule.SETTING_NOT_APPLIED, consequence, fix, reduced_severity=Severity.WARNING)
+def _warning(consequence: str, fix: str) -> Finding:
+    return Finding(RiskRule.SETTING_NOT_APPLIED, consequence, fix, severity=Severity.WARNING)
 
 
 @on_apply
-def existing_database_unaffected(review: ObjectReview) -> Iterator[Risk]:
+def existing_database_unaffected(review: ObjectReview) -> Iterator[Finding]:
     if not (review.is_a(POSTGRESQL) and review.updated):
         return
     if any(review.changed("spec.storage.storageClass", "spec.walStorage.storageClass")):
@@ -43,7 +44,7 @@ def existing_database_unaffected(review: ObjectReview) -> Iterator[Risk]:
 
 
 @on_apply
-def prometheus_keeps_its_volume(review: ObjectReview) -> Iterator[Risk]:
+def prometheus_keeps_its_volume(review: ObjectReview) -> Iterator[Finding]:
     if not review.is_a(APPLICATION):
         return
     old, new = review.old_and_new(_PROMETHEUS_CLAIM)
@@ -54,7 +55,7 @@ def prometheus_keeps_its_volume(review: ObjectReview) -> Iterator[Risk]:
 
 
 @on_apply
-def sidecar_injection_changed(review: ObjectReview) -> Iterator[Risk]:
+def sidecar_injection_changed(review: ObjectReview) -> Iterator[Finding]:
     if not (review.is_a("Namespace") and review.updated):
         return
     for label in _INJECTION_LABELS:
@@ -64,7 +65,7 @@ def sidecar_injection_changed(review: ObjectReview) -> Iterator[Risk]:
 
 
 @on_apply
-def workload_joins_the_mesh(review: ObjectReview) -> Iterator[Risk]:
+def workload_joins_the_mesh(review: ObjectReview) -> Iterator[Finding]:
     """Yield a risk because Argo CD syncs a region's workloads and its Istio add-on independently."""
     old, new = review.old_and_new(("spec", "template", "metadata", "labels", INJECT))
     if review.built_in and review.updated and old is None and new == "true":
@@ -75,7 +76,7 @@ def workload_joins_the_mesh(review: ObjectReview) -> Iterator[Risk]:
 
 
 @on_apply
-def cloud_identity_changed(review: ObjectReview) -> Iterator[Risk]:
+def cloud_identity_changed(review: ObjectReview) -> Iterator[Finding]:
     if not review.updated:
         return
     before, after = review.changed_configurations

@@ -8,12 +8,13 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.accessors import integer, mapping, mappings, named_entries, sequence, text, value_at
 from charts_py.contract.argocd import objects as argo
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, qualified_kind
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.contract.schema.quantity import is_smaller
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.images import find_images
-from charts_py.review.model import APPLICATION, CRD, REDIS, ObjectReview, Risk
+from charts_py.review.model import APPLICATION, CRD, REDIS, ObjectReview
 from charts_py.review.rule_registry import on_apply
 
 _STATEFUL_SET: Final = "StatefulSet.apps"
@@ -31,12 +32,12 @@ _RECLAIM: Final = {
 
 
 @on_apply
-def volume_shrunk(review: ObjectReview) -> Iterator[Risk]:
+def volume_shrunk(review: ObjectReview) -> Iterator[Finding]:
     before, after = map(_volume_sizes, review.changed_configurations)
     for path, old in before.items():
         if is_smaller(new := after.get(path), old):
             consequence = f"existing volumes cannot shrink from {old} to {new}, and new ones may be too small"
-            yield Risk(RiskRule.VOLUME_SMALLER, consequence, f"keep {old}")
+            yield Finding(RiskRule.VOLUME_SMALLER, consequence, f"keep {old}")
 
 
 def _volume_sizes(configuration: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
@@ -51,7 +52,7 @@ def _volume_sizes(configuration: Mapping[str, Mapping[str, Any]]) -> dict[str, A
 
 
 @on_apply
-def volumes_no_longer_retained(review: ObjectReview) -> Iterator[Risk]:
+def volumes_no_longer_retained(review: ObjectReview) -> Iterator[Finding]:
     if not review.updated:
         return
     paths, default = _RECLAIM.get(qualified_kind(review.object), ((), ""))
@@ -59,13 +60,13 @@ def volumes_no_longer_retained(review: ObjectReview) -> Iterator[Risk]:
         old, new = (value or default for value in review.old_and_new(path))
         if new == "Delete" != old:
             consequence = f"{path} becomes Delete, so the data is deleted as soon as it is released"
-            yield Risk(RiskRule.VOLUMES_DELETED_LATER, consequence, "keep Retain")
+            yield Finding(RiskRule.VOLUMES_DELETED_LATER, consequence, "keep Retain")
     if review.is_a(REDIS) and review.turns_off("spec.storage.keepAfterDelete"):
         consequence = "its PVCs will be deleted when the RedisCluster is deleted"
-        yield Risk(RiskRule.VOLUMES_DELETED_LATER, consequence, "keep keepAfterDelete")
+        yield Finding(RiskRule.VOLUMES_DELETED_LATER, consequence, "keep keepAfterDelete")
     if review.is_a(REDIS) and review.turns_off("spec.persistenceEnabled"):
         consequence = "Redis stops writing to disk, so a restart loses its keys"
-        yield Risk(RiskRule.VOLUME_REPLACED, consequence, "keep persistenceEnabled")
+        yield Finding(RiskRule.VOLUME_REPLACED, consequence, "keep persistenceEnabled")
     if (
         _is_protected(review.old)
         and not _is_protected(review.new)
@@ -73,7 +74,7 @@ def volumes_no_longer_retained(review: ObjectReview) -> Iterator[Risk]:
     ):
         consequence = "Argo CD now deletes it without a confirmation as soon as it is removed from Git"
         fix = "keep the sync option Prune=false or Prune=confirm"
-        yield Risk(RiskRule.VOLUMES_DELETED_LATER, consequence, fix, reduced_severity=Severity.WARNING)
+        yield Finding(RiskRule.VOLUMES_DELETED_LATER, consequence, fix, severity=Severity.WARNING)
 
 
 def _is_protected(manifest: Manifest | None) -> bool:
@@ -81,11 +82,11 @@ def _is_protected(manifest: Manifest | None) -> bool:
 
 
 @on_apply
-def claim_no_longer_mounted(review: ObjectReview) -> Iterator[Risk]:
+def claim_no_longer_mounted(review: ObjectReview) -> Iterator[Finding]:
     before, after = map(_mounted_claims, review.changed_configurations)
     for pvc in sorted(before - after):
         consequence = f"its pods no longer mount the PVC {pvc}, so they start without that data"
-        yield Risk(RiskRule.VOLUME_REPLACED, consequence, "copy the data first, or keep the volume")
+        yield Finding(RiskRule.VOLUME_REPLACED, consequence, "copy the data first, or keep the volume")
 
 
 def _mounted_claims(configuration: Mapping[str, Mapping[str, Any]]) -> set[str]:
@@ -95,7 +96,7 @@ def _mounted_claims(configuration: Mapping[str, Mapping[str, Any]]) -> set[str]:
 
 
 @on_apply
-def stateful_set_gets_empty_volumes(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def stateful_set_gets_empty_volumes(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """Yield a risk if a StatefulSet, or its successor under another name or namespace, gets other PVCs."""
     if not review.is_a(_STATEFUL_SET):
         return
@@ -109,7 +110,7 @@ def stateful_set_gets_empty_volumes(review: ObjectReview, cluster: ClusterChange
             other for other in removed if _claim_templates(other.old) and _succeeds(review, other)
         ]
     for predecessor in predecessors:
-        yield Risk(
+        yield Finding(
             RiskRule.VOLUME_REPLACED,
             f"it starts with empty volumes, and the data stays in the PVCs of {predecessor.object}",
             "keep the namespace and the names of the StatefulSet and its claim templates, or copy the data",
@@ -130,7 +131,7 @@ def _succeeds(added: ObjectReview, removed: ObjectReview) -> bool:
 
 
 @on_apply
-def crd_fields_removed(review: ObjectReview) -> Iterator[Risk]:
+def crd_fields_removed(review: ObjectReview) -> Iterator[Finding]:
     if not (review.is_a(CRD) and review.updated):
         return
     before, after = (
@@ -144,7 +145,9 @@ def crd_fields_removed(review: ObjectReview) -> Iterator[Risk]:
     for name, version in before.items():
         if name not in after:
             consequence = f"clients can no longer use version {name}"
-            yield Risk(RiskRule.FIELDS_REMOVED, consequence, "migrate the clients and stored objects first")
+            yield Finding(
+                RiskRule.FIELDS_REMOVED, consequence, "migrate the clients and stored objects first"
+            )
             continue
         removed = set() if version == after[name] else _schema_fields(version) - _schema_fields(after[name])
         if removed:
@@ -152,7 +155,7 @@ def crd_fields_removed(review: ObjectReview) -> Iterator[Risk]:
             consequence = (
                 f"the API server drops {', '.join(outermost)} from objects when they are next written"
             )
-            yield Risk(
+            yield Finding(
                 RiskRule.FIELDS_REMOVED, consequence, "keep a field in the schema while objects use it"
             )
 
@@ -172,21 +175,21 @@ def _schema_fields(version: Any) -> set[str]:
 
 
 @on_apply
-def prometheus_gets_first_volume(review: ObjectReview) -> Iterator[Risk]:
+def prometheus_gets_first_volume(review: ObjectReview) -> Iterator[Finding]:
     if not review.updated or not review.is_a(APPLICATION):
         return
     old, new = review.old_and_new(f"{_PROMETHEUS_SPEC}.storageSpec")
     if not old and mapping(new, "volumeClaimTemplate"):
-        yield Risk(
+        yield Finding(
             RiskRule.DATA_DELETED,
             "Prometheus restarts on a new volume and loses the metrics that it has collected without one",
             "make sure that the StorageClass exists, or Prometheus stays Pending",
-            reduced_severity=Severity.WARNING,
+            severity=Severity.WARNING,
         )
 
 
 @on_apply
-def prometheus_gets_more_volumes(review: ObjectReview) -> Iterator[Risk]:
+def prometheus_gets_more_volumes(review: ObjectReview) -> Iterator[Finding]:
     if not review.updated or not review.is_a(APPLICATION):
         return
     old, new = review.old_and_new(_PROMETHEUS_SPEC)
@@ -195,7 +198,7 @@ def prometheus_gets_more_volumes(review: ObjectReview) -> Iterator[Risk]:
     if claim and after > before:
         size = value_at(claim, "spec", "resources", "requests", "storage")
         volume = f"volume of {size}" if size else "volume"
-        yield Risk(
+        yield Finding(
             RiskRule.VOLUME_ADDED,
             f"Prometheus grows from {before} to {after} pods, and each new pod gets its own {volume}",
             "make sure that the cluster can provide the storage, or the new pods stay Pending",
@@ -203,7 +206,7 @@ def prometheus_gets_more_volumes(review: ObjectReview) -> Iterator[Risk]:
 
 
 @on_apply
-def api_tokens_overwritten(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def api_tokens_overwritten(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """Yield a risk if a running region starts to read its API tokens from a secret store."""
     is_added = review.old is None and review.is_a("ExternalSecret.external-secrets.io")
     if not is_added or review.object.name != names.API_TOKENS:
@@ -211,9 +214,9 @@ def api_tokens_overwritten(review: ObjectReview, cluster: ClusterChange) -> Iter
     for namespace in cluster.changed("Namespace"):
         if namespace.old is None and namespace.object.name == review.object.namespace:
             return
-    yield Risk(
+    yield Finding(
         RiskRule.DATA_DELETED,
         "it overwrites the existing Secret, so API tokens that are not in the store stop working",
         "copy the tokens to the secret store first",
-        reduced_severity=Severity.WARNING,
+        severity=Severity.WARNING,
     )

@@ -23,7 +23,7 @@ def redis(secret, size):
 )
 def test_redis_is_reported_as_open_only_when_it_loses_its_password(old, new, is_risky):
     reported = risks([redis(old, 3)], [redis(new, 4)])
-    assert any("without a password" in risk.consequence for risk in reported) is is_risky
+    assert any("without a password" in risk.problem for risk in reported) is is_risky
 
 
 def test_upgrade_from_3_7_names_the_redis_commands_and_api_tokens_that_it_or_its_rollback_changes():
@@ -37,7 +37,7 @@ def test_upgrade_from_3_7_names_the_redis_commands_and_api_tokens_that_it_or_its
             del each["spec"]["target"]["deletionPolicy"]
 
     reported = risks({"lab/one/core": old}, {"lab/one/core": new})
-    revoked = [risk.consequence for risk in reported if risk.rule is RiskRule.ACCESS_REVOKED]
+    revoked = [risk.problem for risk in reported if risk.rule is RiskRule.ACCESS_REVOKED]
     assert sorted(("SCAN" in each, "API tokens" in each) for each in revoked) == [
         (False, True),
         (True, False),

@@ -7,10 +7,11 @@ from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract.accessors import integer, mapping, string_set, text, value_at
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import ObjectReview, Risk
+from charts_py.review.model import ObjectReview
 from charts_py.review.pod_references import CLAIM, references_to
 from charts_py.review.rule_registry import on_apply
 from charts_py.review.storage_classes import class_of
@@ -21,7 +22,7 @@ _NEVER_ATTACHED: Final = re.compile(r"local|hostpath|no-provisioner|topolvm|nfs"
 
 
 @on_apply
-def rolling_update_waits_for_volume(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def rolling_update_waits_for_volume(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if not review.is_a("Deployment.apps"):
         return
     for identity in sorted(_claims_used_twice(review.new) - _claims_used_twice(review.old)):
@@ -33,7 +34,7 @@ def rolling_update_waits_for_volume(review: ObjectReview, cluster: ClusterChange
             outcome = "so the update stalls if the new pod lands on another node"
         else:
             continue
-        yield Risk(
+        yield Finding(
             RiskRule.ROLLOUT_WAITS_FOR_VOLUME,
             f"a rolling update starts a new pod while the old one holds the {min(modes)} PVC "
             f"{identity.name}, {outcome}",

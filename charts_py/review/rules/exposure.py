@@ -8,8 +8,9 @@ from typing import Final
 
 from charts_py.contract.accessors import mapping, value_at
 from charts_py.contract.clouds import NO_SOURCE
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.entry_points import (
     FUNNEL,
@@ -19,7 +20,7 @@ from charts_py.review.entry_points import (
     entry_points,
     is_dwcp_gateway,
 )
-from charts_py.review.model import ObjectReview, Risk
+from charts_py.review.model import ObjectReview
 from charts_py.review.rule_registry import on_apply
 
 _ROUTE_VALUES: Final = re.compile(r"\.(ingress|httproute|route(\.main)?)$", re.IGNORECASE)
@@ -29,7 +30,7 @@ AUTHENTICATE_ADVICE: Final = "make sure that the backend authenticates its clien
 
 
 @on_apply
-def entry_point_exposed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def entry_point_exposed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     old_annotations, new_annotations = review.old_and_new("metadata.annotations")
     if review.changes_only_metadata and old_annotations == new_annotations:
         return
@@ -53,7 +54,9 @@ def _restriction_advice(review: ObjectReview, point: EntryPoint) -> str:
     return f"restrict the clients, for example with {setting}"
 
 
-def _new_exposure(review: ObjectReview, cluster: ClusterChange, change: EntryPointChange) -> Iterator[Risk]:
+def _new_exposure(
+    review: ObjectReview, cluster: ClusterChange, change: EntryPointChange
+) -> Iterator[Finding]:
     path, old, new = change
     where = change.where
 
@@ -69,8 +72,8 @@ def _new_exposure(review: ObjectReview, cluster: ClusterChange, change: EntryPoi
 
     for consequence, fix in findings:
         is_limited = new.is_private or is_expected(review) or _replaces_exposed_service(review, cluster)
-        severity = Severity.WARNING if is_limited else None
-        yield Risk(RiskRule.SERVICE_EXPOSED, consequence, fix, reduced_severity=severity)
+        severity = Severity.WARNING if is_limited else Severity.DANGER
+        yield Finding(RiskRule.SERVICE_EXPOSED, consequence, fix, severity=severity)
 
 
 def is_private(review: ObjectReview) -> list[bool]:
@@ -96,7 +99,7 @@ def _service_key(service: Manifest | None) -> str:
     return repr((metadata.get("namespace"), metadata.get("annotations"), value_at(service, "spec")))
 
 
-def _lifted_restrictions(review: ObjectReview, change: EntryPointChange) -> Iterator[Risk]:
+def _lifted_restrictions(review: ObjectReview, change: EntryPointChange) -> Iterator[Finding]:
     _, old, new = change
     where = change.where
 
@@ -107,21 +110,26 @@ def _lifted_restrictions(review: ObjectReview, change: EntryPointChange) -> Iter
 
     if (old.is_internal and not new.is_internal) or (old.is_internal is None and new.is_internal is False):
         consequence = f"the internal load balancer{where} becomes internet-facing"
-        yield Risk(RiskRule.SERVICE_OPEN_TO_ALL, consequence, keep_internal)
+        yield Finding(RiskRule.SERVICE_OPEN_TO_ALL, consequence, keep_internal)
     if old.has_internal_class and not new.has_internal_class:
         consequence = f"it leaves an internal ingress class, gateway class or Gateway{where}"
-        yield Risk(RiskRule.SERVICE_OPEN_TO_ALL, consequence, "make sure that the new one is internal too")
+        yield Finding(RiskRule.SERVICE_OPEN_TO_ALL, consequence, "make sure that the new one is internal too")
     if new.has_funnel and not old.has_funnel:
         consequence = f"Tailscale Funnel serves it to the internet{where}"
-        yield Risk(RiskRule.SERVICE_OPEN_TO_ALL, consequence, f"remove the annotation {FUNNEL}")
+        yield Finding(RiskRule.SERVICE_OPEN_TO_ALL, consequence, f"remove the annotation {FUNNEL}")
     if not old.is_restricted:
         return
     if not new.is_restricted:
-        yield Risk(RiskRule.SERVICE_OPEN_TO_ALL, f"every address can connect{where}", keep_ranges)
+        yield Finding(RiskRule.SERVICE_OPEN_TO_ALL, f"every address can connect{where}", keep_ranges)
         return
     added = sorted(new.ranges_outside(old))
     if added:
         consequence = f"more addresses can connect{where}: {', '.join(added)}"
         # The first senders are rated like a new load balancer that admits only them.
-        severity = Severity.WARNING if old.source_ranges == {NO_SOURCE} else None
-        yield Risk(RiskRule.SERVICE_EXPOSED, consequence, "make sure that you trust these networks", severity)
+        severity = Severity.WARNING if old.source_ranges == {NO_SOURCE} else Severity.DANGER
+        yield Finding(
+            RiskRule.SERVICE_EXPOSED,
+            consequence,
+            "make sure that you trust these networks",
+            severity=severity,
+        )

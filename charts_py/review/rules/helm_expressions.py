@@ -7,10 +7,11 @@ from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract.accessors import walk_mappings
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
-from charts_py.review.model import APPLICATIONS, CRD, ObjectReview, Risk
+from charts_py.review.model import APPLICATIONS, CRD, ObjectReview
 from charts_py.review.rule_registry import on_apply
 
 _EXPRESSION: Final = re.compile(
@@ -23,7 +24,7 @@ _HOLDS_VALUES: Final = re.compile(r"values|helm|\.(tpl|gotmpl)$", re.IGNORECASE)
 
 
 @on_apply
-def helm_expression_not_rendered(review: ObjectReview) -> Iterator[Risk]:
+def helm_expression_not_rendered(review: ObjectReview) -> Iterator[Finding]:
     if review.built_in or review.is_a(CRD, *APPLICATIONS):
         return
     added = [change.new for change in review.changes] if review.updated else review.new
@@ -31,7 +32,7 @@ def helm_expression_not_rendered(review: ObjectReview) -> Iterator[Risk]:
         return
 
     if new := _expressions(review.new) - _expressions(review.old):
-        yield Risk(
+        yield Finding(
             RiskRule.TEMPLATE_NOT_RENDERED,
             f"a Helm expression with {join_truncated(sorted(new), 3)} is not rendered, and reaches the "
             "cluster as literal text",

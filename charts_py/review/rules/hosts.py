@@ -6,10 +6,11 @@ from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract.accessors import sequence, string_set, value_at
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import APPLICATION, ObjectReview, Risk
+from charts_py.review.model import APPLICATION, ObjectReview
 from charts_py.review.rule_registry import on_apply
 from charts_py.review.rules.exposure import AUTHENTICATE_ADVICE, is_expected, is_private
 
@@ -25,7 +26,7 @@ _DNS_OWNER: Final = ("spec", "source", "helm", "valuesObject", "txtOwnerId")
 
 
 @on_apply
-def served_hosts_changed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def served_hosts_changed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if not review.is_a(*_KINDS_WITH_HOSTS):
         return
     before, after = served_hosts(review, review.old), served_hosts(review, review.new)
@@ -36,19 +37,21 @@ def served_hosts_changed(review: ObjectReview, cluster: ClusterChange) -> Iterat
     if added and not is_stock and not review.is_a(_DNS_ENDPOINT):
         # Another name for a backend that is already exposed admits no new clients.
         is_limited = (before and "*" not in added) or is_private(review)[1] or is_expected(review)
-        yield Risk(
+        yield Finding(
             RiskRule.SERVICE_EXPOSED,
             f"it accepts requests from outside the cluster for {', '.join(added)}",
             AUTHENTICATE_ADVICE,
-            reduced_severity=Severity.WARNING if is_limited else None,
+            severity=Severity.WARNING if is_limited else Severity.DANGER,
         )
     lost = sorted(host for host in before - after if (scope, host) not in taken_over)
     if lost:
-        yield Risk(RiskRule.ROUTE_REMOVED, f"it no longer serves {', '.join(lost)}", "move the clients first")
+        yield Finding(
+            RiskRule.ROUTE_REMOVED, f"it no longer serves {', '.join(lost)}", "move the clients first"
+        )
 
 
 @on_apply
-def dns_owner_changed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def dns_owner_changed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """Yield a risk if a cluster's external-dns gets another owner ID, as when its region is renamed."""
     owner = value_at(review.new, *_DNS_OWNER) if review.is_a(APPLICATION) else None
     if not owner:
@@ -61,7 +64,7 @@ def dns_owner_changed(review: ObjectReview, cluster: ClusterChange) -> Iterator[
         predecessors = [old for old in removed if value_at(old, "spec", "destination") == destination]
     previous = {str(value_at(old, *_DNS_OWNER)) for old in predecessors if value_at(old, *_DNS_OWNER)}
     if previous and str(owner) not in previous:
-        yield Risk(
+        yield Finding(
             RiskRule.DNS_OWNER_CHANGED,
             f"external-dns no longer updates or deletes the records that it created as {min(previous)}",
             f"set txtOwnerId to {min(previous)} in the region's addOns.externalDns.values.external-dns",

@@ -8,9 +8,10 @@ from typing import Final
 from charts_py.contract.accessors import sequence, value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.deletion_protection import holds_data
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.entry_points import EXTERNAL_SERVICE_TYPES
-from charts_py.review.model import APPLICATIONS, POSTGRESQL, ObjectReview, Risk
+from charts_py.review.model import APPLICATIONS, POSTGRESQL, ObjectReview
 from charts_py.review.rule_registry import on_leave
 from charts_py.review.rules import access, hosts, removal
 
@@ -23,7 +24,7 @@ _DELETE: Final = "delete it manually when you no longer need it"
 
 
 @on_leave
-def workload_left_running(review: ObjectReview) -> Iterator[Risk]:
+def workload_left_running(review: ObjectReview) -> Iterator[Finding]:
     is_finished_hook = review.is_a("Pod") and argo.is_hook(review.old)
     if review.is_a(*_RUNNING_KINDS) and not is_finished_hook and not _is_deleted_after_sync(review):
         moved = f" while the region runs in {review.other_cluster}" if review.other_cluster else ""
@@ -32,28 +33,28 @@ def workload_left_running(review: ObjectReview) -> Iterator[Risk]:
             fix += "; with a resources finalizer, that also deletes everything that it deployed"
         elif holds_data(review.old or {}):
             fix += "; that also deletes its data"
-        yield Risk(RiskRule.LEFT_RUNNING, f"it keeps running{moved}, and receives no updates", fix)
+        yield Finding(RiskRule.LEFT_RUNNING, f"it keeps running{moved}, and receives no updates", fix)
 
 
 @on_leave
-def access_left_in_force(review: ObjectReview) -> Iterator[Risk]:
+def access_left_in_force(review: ObjectReview) -> Iterator[Finding]:
     if _is_deleted_after_sync(review):
         return
     if review.is_a(*access.BINDINGS) and sequence(review.old, "subjects"):
         yield _binding_risk(review)
     consequence = _other_grant(review)
     if consequence:
-        yield Risk(RiskRule.ACCESS_LEFT, consequence, _DELETE, reduced_severity=Severity.WARNING)
+        yield Finding(RiskRule.ACCESS_LEFT, consequence, _DELETE, severity=Severity.WARNING)
 
 
-def _binding_risk(review: ObjectReview) -> Risk:
+def _binding_risk(review: ObjectReview) -> Finding:
     """Rate a failed revocation as a danger. The ordinary bindings of a removed region share a warning."""
     role, subjects = value_at(review.old, "roleRef", "name"), access.subjects(review.old)
     if review.no_longer_synced and not access.is_broad_grant(role, subjects):
         consequence = "its subjects keep their permissions in the cluster"
-        return Risk(RiskRule.ACCESS_LEFT, consequence, _DELETE, reduced_severity=Severity.WARNING)
+        return Finding(RiskRule.ACCESS_LEFT, consequence, _DELETE, severity=Severity.WARNING)
     consequence = f"the role {role} stays granted to {access.format_subjects(subjects)}"
-    return Risk(RiskRule.ACCESS_LEFT, consequence, "delete the binding manually to revoke the role")
+    return Finding(RiskRule.ACCESS_LEFT, consequence, "delete the binding manually to revoke the role")
 
 
 def _other_grant(review: ObjectReview) -> str:

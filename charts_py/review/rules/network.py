@@ -6,12 +6,13 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract.accessors import integer, named_entries, sequence, value_at
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.contract.selectors import restricts
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.connections.other_policies import unless_isolated_otherwise
-from charts_py.review.model import NETWORK_POLICY, REDIS, ObjectReview, Risk
+from charts_py.review.model import NETWORK_POLICY, REDIS, ObjectReview
 from charts_py.review.rule_registry import on_apply
 from charts_py.review.rules.hosts import GATEWAY, INGRESS, VIRTUAL_SERVICE
 
@@ -22,17 +23,17 @@ _TLS_FIELDS: Final = {REDIS: "spec.TLS", INGRESS: "spec.tls"}
 
 
 @on_apply
-def service_selector_or_port_changed(review: ObjectReview) -> Iterator[Risk]:
+def service_selector_or_port_changed(review: ObjectReview) -> Iterator[Finding]:
     if not (review.is_a("Service") and review.updated):
         return
     old, new = review.old_and_new("spec.selector")
     if old != new:
         consequence = "the selector changes, and the Service has no endpoints until matching pods are ready"
-        yield Risk(RiskRule.ROUTE_REMOVED, consequence, "label the pods first")
+        yield Finding(RiskRule.ROUTE_REMOVED, consequence, "label the pods first")
     old_ports, new_ports = _ports(review.old), _ports(review.new)
     if old_ports - new_ports:
         consequence = f"the Service no longer listens on port {', '.join(sorted(old_ports - new_ports))}"
-        yield Risk(RiskRule.ROUTE_REMOVED, consequence, "move the clients first")
+        yield Finding(RiskRule.ROUTE_REMOVED, consequence, "move the clients first")
 
 
 def _ports(service: Manifest | None) -> set[str]:
@@ -40,7 +41,7 @@ def _ports(service: Manifest | None) -> set[str]:
 
 
 @on_apply
-def network_policy_opened_or_closed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def network_policy_opened_or_closed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if not review.is_a(NETWORK_POLICY) or _is_new_built_in(review):
         return
     for direction, peers in (("ingress", "from"), ("egress", "to")):
@@ -48,7 +49,9 @@ def network_policy_opened_or_closed(review: ObjectReview, cluster: ClusterChange
         if after - before and "all" not in before:
             ports = ", ".join(sorted(after - before))
             consequence = f"it allows {direction} {peers} every address on these ports: {ports}"
-            yield Risk(RiskRule.POLICY_OPEN_TO_ALL, consequence, "list the networks or pods that need access")
+            yield Finding(
+                RiskRule.POLICY_OPEN_TO_ALL, consequence, "list the networks or pods that need access"
+            )
     if review.old is None:
         if not value_at(review.new, "spec", "podSelector") and not any(
             sequence(review.new, "spec", each) for each in ("ingress", "egress")
@@ -58,12 +61,12 @@ def network_policy_opened_or_closed(review: ObjectReview, cluster: ClusterChange
     lost = directions(review.old) - directions(review.new)
     if lost:
         consequence = f"it no longer restricts {' or '.join(sorted(lost)).lower()} traffic"
-        risk = Risk(RiskRule.POLICY_REMOVED, consequence, "keep policyTypes")
+        risk = Finding(RiskRule.POLICY_REMOVED, consequence, "keep policyTypes")
         yield unless_isolated_otherwise(risk, review.object.namespace, cluster)
     yield from _selector_risks(review, "spec.podSelector")
 
 
-_DENY_ALL_RISK: Final = Risk(
+_DENY_ALL_RISK: Final = Finding(
     RiskRule.TRAFFIC_DENIED,
     "every pod of the namespace loses the traffic that no other policy allows",
     "make sure that other policies allow the traffic that those pods need",
@@ -75,12 +78,12 @@ def _is_new_built_in(review: ObjectReview) -> bool:
     return review.built_in and review.old is None
 
 
-def _selector_risks(review: ObjectReview, path: str) -> Iterator[Risk]:
+def _selector_risks(review: ObjectReview, path: str) -> Iterator[Finding]:
     old, new = review.old_and_new(path)
     if review.updated and new and old != new:
         consequence = "the policy no longer applies to pods that only its old selector matched"
-        yield Risk(
-            RiskRule.POLICY_REMOVED, consequence, "check which pods match", reduced_severity=Severity.WARNING
+        yield Finding(
+            RiskRule.POLICY_REMOVED, consequence, "check which pods match", severity=Severity.WARNING
         )
 
 
@@ -100,7 +103,7 @@ def directions(policy: Manifest | None) -> set[str]:
 
 
 @on_apply
-def mesh_policy_opened_or_closed(review: ObjectReview) -> Iterator[Risk]:
+def mesh_policy_opened_or_closed(review: ObjectReview) -> Iterator[Finding]:
     if review.is_a("Sidecar.networking.istio.io"):
         yield from _outbound_traffic_risks(review)
     elif review.is_a(AUTHORIZATION_POLICY) and not _is_new_built_in(review):
@@ -108,10 +111,10 @@ def mesh_policy_opened_or_closed(review: ObjectReview) -> Iterator[Risk]:
         yield from _selector_risks(review, "spec.selector")
 
 
-def _outbound_traffic_risks(review: ObjectReview) -> Iterator[Risk]:
+def _outbound_traffic_risks(review: ObjectReview) -> Iterator[Finding]:
     old, new = review.old_and_new("spec.outboundTrafficPolicy.mode")
     if old == "REGISTRY_ONLY" and new != old:
-        yield Risk(RiskRule.POLICY_OPEN_TO_ALL, "its workloads can reach every host", "keep REGISTRY_ONLY")
+        yield Finding(RiskRule.POLICY_OPEN_TO_ALL, "its workloads can reach every host", "keep REGISTRY_ONLY")
 
 
 class _Authorization(NamedTuple):
@@ -142,42 +145,44 @@ class _Authorization(NamedTuple):
         return self.action == "ALLOW" and not self.rules and not self.has_selector
 
 
-def _authorization_risks(review: ObjectReview) -> Iterator[Risk]:
+def _authorization_risks(review: ObjectReview) -> Iterator[Finding]:
     old = _Authorization.of(review.old)
     new = _Authorization.of(review.new)
 
     if any(rule not in old.rules for rule in new.rules_that_allow_everyone()):
         fix = "list the principals or namespaces that need access"
-        yield Risk(RiskRule.POLICY_OPEN_TO_ALL, "a rule allows requests from every source", fix)
+        yield Finding(RiskRule.POLICY_OPEN_TO_ALL, "a rule allows requests from every source", fix)
 
     if review.updated and old.action in ("DENY", "CUSTOM") and not new.includes(old):
         consequence = f"a {old.action} rule is removed or changed, so requests that it blocked may pass"
-        yield Risk(RiskRule.POLICY_REMOVED, consequence, "check which requests the new rules match")
+        yield Finding(RiskRule.POLICY_REMOVED, consequence, "check which requests the new rules match")
 
     if review.old is None and new.denies_whole_namespace():
         yield _DENY_ALL_RISK
 
 
 @on_apply
-def tls_weakened(review: ObjectReview) -> Iterator[Risk]:
+def tls_weakened(review: ObjectReview) -> Iterator[Finding]:
     if _is_new_built_in(review):
         return
 
     if review.is_a("PeerAuthentication.security.istio.io") and _makes_mtls_optional(review):
         fix = "use mode STRICT once all of their clients are in the mesh"
-        yield Risk(RiskRule.MTLS_OPTIONAL, "its workloads accept plaintext connections", fix)
+        yield Finding(RiskRule.MTLS_OPTIONAL, "its workloads accept plaintext connections", fix)
 
     before, after = map(_insecure_tls_paths, review.changed_configurations)
     for path in sorted(after - before):
-        yield Risk(RiskRule.TLS_WEAKENED, f"{path} turns off TLS or its verification", "keep TLS turned on")
+        yield Finding(
+            RiskRule.TLS_WEAKENED, f"{path} turns off TLS or its verification", "keep TLS turned on"
+        )
 
     for kind, path in _TLS_FIELDS.items():
         if review.is_a(kind) and review.turns_off(path):
-            yield Risk(RiskRule.TLS_WEAKENED, "clients connect without TLS", f"keep {path}")
+            yield Finding(RiskRule.TLS_WEAKENED, "clients connect without TLS", f"keep {path}")
 
     if review.is_a(GATEWAY) and _starts_serving_plaintext(review):
         fix = "use HTTPS or httpsRedirect"
-        yield Risk(RiskRule.TLS_WEAKENED, "the gateway serves requests without TLS", fix)
+        yield Finding(RiskRule.TLS_WEAKENED, "the gateway serves requests without TLS", fix)
 
 
 def _makes_mtls_optional(review: ObjectReview) -> bool:
@@ -216,7 +221,7 @@ def _serves_plaintext(gateway: Manifest | None) -> bool:
 
 
 @on_apply
-def route_shadowed(review: ObjectReview) -> Iterator[Risk]:
+def route_shadowed(review: ObjectReview) -> Iterator[Finding]:
     """Detect shadowed routes and changed blocking routes. Istio uses the first route that matches."""
     if not review.is_a(VIRTUAL_SERVICE):
         return
@@ -224,12 +229,12 @@ def route_shadowed(review: ObjectReview) -> Iterator[Risk]:
     was_shadowed = sequence(review.old, "spec", "http")[len(before) :]
     for name, route in list(named_entries(sequence(review.new, "spec", "http")))[len(after) :]:
         if route not in was_shadowed:
-            yield Risk(
+            yield Finding(
                 RiskRule.ROUTE_SHADOWED,
                 f"route {name} never matches because a catch-all route comes before it"
                 + (", so the requests that it blocks now pass" * _blocks_requests(route)),
                 "move the catch-all route to the end",
-                reduced_severity=None if _blocks_requests(route) else Severity.WARNING,
+                severity=Severity.DANGER if _blocks_requests(route) else Severity.WARNING,
             )
     blocked = [
         value_at(route, "match") for route in sequence(review.new, "spec", "http") if _blocks_requests(route)
@@ -237,7 +242,7 @@ def route_shadowed(review: ObjectReview) -> Iterator[Risk]:
     for name, route in named_entries(before):
         if _blocks_requests(route) and value_at(route, "match") not in blocked:
             consequence = f"route {name} no longer blocks the same requests"
-            yield Risk(RiskRule.ROUTE_SHADOWED, consequence, "make sure that those requests may pass")
+            yield Finding(RiskRule.ROUTE_SHADOWED, consequence, "make sure that those requests may pass")
 
 
 def _reachable_routes(service: Manifest | None) -> list[Any]:

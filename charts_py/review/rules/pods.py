@@ -6,8 +6,9 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, named_entries, sequence, string_set, value_at
-from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.model import ObjectReview, Risk
+from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.risks import RiskRule
+from charts_py.review.model import ObjectReview
 from charts_py.review.rule_registry import on_apply
 from charts_py.validation.checks.pod_security_standards import BASELINE_CAPABILITIES
 
@@ -36,7 +37,7 @@ _LEVELS: Final = ("restricted", "baseline", "privileged")
 
 
 @on_apply
-def pods_gain_node_access(review: ObjectReview) -> Iterator[Risk]:
+def pods_gain_node_access(review: ObjectReview) -> Iterator[Finding]:
     before, after = (set(_privileges(side)) for side in review.changed_configurations)
     gained = sorted({privilege for _, privilege in after - before})
     if any(privilege == "hostNetwork=true" for _, privilege in before & after):
@@ -44,7 +45,7 @@ def pods_gain_node_access(review: ObjectReview) -> Iterator[Risk]:
         gained = [privilege for privilege in gained if not privilege.startswith("hostPort ")]
     if gained:
         consequence = f"its pods gain access to their node through {', '.join(gained)}"
-        yield Risk(
+        yield Finding(
             RiskRule.POD_NEARER_TO_NODE,
             consequence,
             "allow this only for pods that must manage the node",
@@ -70,11 +71,11 @@ def _privileges(configuration: Mapping[str, Mapping[str, Any]]) -> Iterator[tupl
 
 
 @on_apply
-def containers_can_run_as_root(review: ObjectReview) -> Iterator[Risk]:
+def containers_can_run_as_root(review: ObjectReview) -> Iterator[Finding]:
     before, after = map(_users, review.changed_configurations)
     for path, user in after.items():
         if (user == "root" != before.get(path)) or (user == "any" and before.get(path) == "non-root"):
-            yield Risk(
+            yield Finding(
                 RiskRule.POD_AS_ROOT,
                 "its containers can run as root",
                 "if the image and its volumes work without root, set runAsNonRoot and a nonzero runAsUser",
@@ -107,22 +108,22 @@ def _user(context: Mapping[str, Any]) -> str:
 
 
 @on_apply
-def pod_security_level_lowered(review: ObjectReview) -> Iterator[Risk]:
+def pod_security_level_lowered(review: ObjectReview) -> Iterator[Finding]:
     if not review.is_a("Namespace"):
         return
     old, new = review.old_and_new(_ENFORCE_LABEL)
     fix = "keep the stricter level, and move workloads that need more privileges to a separate namespace"
     if review.updated and _permissiveness(new) > _permissiveness(old):
         consequence = f"the enforced Pod Security level drops from {old} to {new or 'none'}"
-        yield Risk(RiskRule.WEAKER_POD_SECURITY, consequence, fix)
+        yield Finding(RiskRule.WEAKER_POD_SECURITY, consequence, fix)
     if review.old is None and new == "privileged" and not review.built_in:
         consequence = "the new namespace admits privileged pods"
         fix = "use baseline or restricted unless its pods must manage the node"
-        yield Risk(RiskRule.WEAKER_POD_SECURITY, consequence, fix, reduced_severity=Severity.WARNING)
+        yield Finding(RiskRule.WEAKER_POD_SECURITY, consequence, fix, severity=Severity.WARNING)
 
 
 @on_apply
-def managed_pod_security_level_lowered(review: ObjectReview) -> Iterator[Risk]:
+def managed_pod_security_level_lowered(review: ObjectReview) -> Iterator[Finding]:
     old, new = review.old_and_new(("spec", "syncPolicy", "managedNamespaceMetadata", *_ENFORCE_LABEL[1:]))
     if not review.updated or not review.is_a("Application.argoproj.io") or new is None:
         return
@@ -130,12 +131,12 @@ def managed_pod_security_level_lowered(review: ObjectReview) -> Iterator[Risk]:
     fix = "make sure that only administrators can create pods there, or add your own Namespace manifest"
     if old is None and new == "privileged":
         consequence = f"Argo CD labels the namespace {namespace} to admit privileged pods"
-        yield Risk(RiskRule.WEAKER_POD_SECURITY, consequence, fix)
+        yield Finding(RiskRule.WEAKER_POD_SECURITY, consequence, fix)
     elif _permissiveness(new) > _permissiveness(old):
         consequence = (
             f"the enforced Pod Security level of the namespace {namespace} drops from {old} to {new}"
         )
-        yield Risk(RiskRule.WEAKER_POD_SECURITY, consequence, fix)
+        yield Finding(RiskRule.WEAKER_POD_SECURITY, consequence, fix)
 
 
 def _permissiveness(level: Any) -> int:

@@ -14,12 +14,13 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names, selectors
 from charts_py.contract.accessors import mapping, mappings, sequence, string_map, text, texts, value_at
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.resources.mesh import client_identity
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.connections.other_policies import unless_isolated_otherwise
-from charts_py.review.model import NETWORK_POLICY, ObjectReview, Risk
+from charts_py.review.model import NETWORK_POLICY, ObjectReview
 from charts_py.review.pod_index import PodIndex, deleted_pods, remaining_pods
 from charts_py.review.rule_registry import on_prune
 from charts_py.review.rules.network import AUTHORIZATION_POLICY, directions
@@ -52,7 +53,7 @@ class _Isolation:
 
 
 @on_prune
-def policy_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def policy_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if review.old is None or not review.is_a(NETWORK_POLICY, AUTHORIZATION_POLICY):
         return
     if _is_unused_identity_policy(review, cluster):
@@ -65,9 +66,9 @@ def policy_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Ris
         if removed.scope not in _OPENED:
             if lost:
                 consequence = f"the requests that its {removed.scope} rules blocked may pass"
-                yield Risk(RiskRule.POLICY_REMOVED, consequence, _KEEP)
+                yield Finding(RiskRule.POLICY_REMOVED, consequence, _KEEP)
         elif not covering:
-            risk = Risk(RiskRule.POLICY_REMOVED, _OPENED[removed.scope], _KEEP)
+            risk = Finding(RiskRule.POLICY_REMOVED, _OPENED[removed.scope], _KEEP)
             if review.is_a(NETWORK_POLICY):
                 if not review.built_in:
                     risk = _unless_isolated_by_operator(risk, removed, cluster)
@@ -75,7 +76,7 @@ def policy_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Ris
             yield risk
         elif not all(_peers_are_deleted(rule, removed, cluster) for rule in lost):
             consequence = "the traffic that only this policy allowed is denied"
-            yield Risk(RiskRule.TRAFFIC_DENIED, consequence, "make sure that no running client needs it")
+            yield Finding(RiskRule.TRAFFIC_DENIED, consequence, "make sure that no running client needs it")
 
 
 _KEEP: Final = "keep the policy unless its pods are removed too"
@@ -89,13 +90,13 @@ def _is_unused_identity_policy(review: ObjectReview, cluster: ClusterChange) -> 
     return members is not None and not client_identity.is_trusted_by(members)
 
 
-def _unless_isolated_by_operator(risk: Risk, removed: _Isolation, cluster: ClusterChange) -> Risk:
+def _unless_isolated_by_operator(risk: Finding, removed: _Isolation, cluster: ClusterChange) -> Finding:
     """Git shows neither the pods of an operator nor the policies that it creates, so it proves no danger."""
     manager = removed.required_labels.get(labels.MANAGED_BY_KEY, "Helm")
     if manager == "Helm" or any(cluster.index(remaining_pods).matching(removed.namespace, removed.selector)):
         return risk
-    consequence = f"{risk.consequence}, unless {manager} creates one"
-    return replace(risk, consequence=consequence, reduced_severity=Severity.WARNING)
+    consequence = f"{risk.problem}, unless {manager} creates one"
+    return replace(risk, problem=consequence, severity=Severity.WARNING)
 
 
 def _isolations(policy: Manifest) -> Iterator[_Isolation]:

@@ -7,12 +7,13 @@ from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract.accessors import integer, mapping, text, value_at
+from charts_py.contract.finding import Finding
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.contract.zone_loss import replicas_after_zone_loss
-from charts_py.review.model import POSTGRESQL, ObjectReview, Risk
+from charts_py.review.model import POSTGRESQL, ObjectReview
 from charts_py.review.postgresql import MajorChange, archive_of, is_rebuilt, major_change
 from charts_py.review.rule_registry import on_apply
 
@@ -21,13 +22,13 @@ _FOLLOW_GUIDE: Final = "follow docs/guides/upgrade-and-rollback.md#upgrade-postg
 
 
 @on_apply
-def postgresql_resized(review: ObjectReview) -> Iterator[Risk]:
+def postgresql_resized(review: ObjectReview) -> Iterator[Finding]:
     if not (review.is_a(POSTGRESQL) and review.updated):
         return
 
     old, new = _instances(review.old), _instances(review.new)
     if new > old:
-        yield Risk(
+        yield Finding(
             RiskRule.VOLUME_ADDED,
             f"PostgreSQL grows from {old} to {new} instances, and each new instance gets its own volume",
             "make sure that the cluster has the CPU, memory and storage, or the new pods stay Pending",
@@ -37,23 +38,23 @@ def postgresql_resized(review: ObjectReview) -> Iterator[Risk]:
             f"if the fullest of three zones fails, too few of the {new} instances remain to confirm a commit"
         )
         fix = "remove postgresql.replicas to get the default size" if review.built_in else "add instances"
-        yield Risk(RiskRule.ZONE_LOSS_BLOCKS_WRITES, consequence, fix)
+        yield Finding(RiskRule.ZONE_LOSS_BLOCKS_WRITES, consequence, fix)
 
 
 @on_apply
-def postgresql_durability_changed(review: ObjectReview) -> Iterator[Risk]:
+def postgresql_durability_changed(review: ObjectReview) -> Iterator[Finding]:
     if not (review.is_a(POSTGRESQL) and review.updated):
         return
 
     old, new = _required_replicas(review.old), _required_replicas(review.new)
     if old and not new:
-        yield Risk(
+        yield Finding(
             RiskRule.COMMIT_DURABILITY_CHANGED,
             "PostgreSQL can confirm a commit that no replica has, so the loss of one disk can lose it",
             "keep synchronous replication with dataDurability: required",
         )
     elif new and not old:
-        yield Risk(
+        yield Finding(
             RiskRule.COMMIT_DURABILITY_CHANGED,
             f"writes wait unless {pluralize(new, 'replica')} can confirm them",
             "make sure that all instances are ready before you merge",
@@ -77,7 +78,7 @@ def _zone_loss_blocks_writes(cluster: Manifest | None) -> bool:
 
 
 @on_apply
-def postgresql_major_version_changed(review: ObjectReview) -> Iterator[Risk]:
+def postgresql_major_version_changed(review: ObjectReview) -> Iterator[Finding]:
     if not (review.is_a(POSTGRESQL) and review.updated):
         return
 
@@ -88,31 +89,31 @@ def postgresql_major_version_changed(review: ObjectReview) -> Iterator[Risk]:
         yield from _archive_risks(review, change)
         yield _upgrade_risk(review, change)
     elif is_rebuilt(review):
-        yield Risk(
+        yield Finding(
             RiskRule.DATA_DELETED,
             f"the archive of PostgreSQL {change.new} lacks every transaction since the upgrade",
             "export the newer data before you delete the Cluster",
         )
     else:
         # Git does not show whether pg_upgrade failed, in which case the cluster accepts the revert.
-        yield Risk(
+        yield Finding(
             RiskRule.UPGRADE_UNSUPPORTED,
             f"CloudNativePG refuses a downgrade from PostgreSQL {change.old} to {change.new}",
             f"waive this if the upgrade failed; otherwise restore a backup of version {change.new}",
         )
 
 
-def _directory_risks(review: ObjectReview) -> Iterator[Risk]:
+def _directory_risks(review: ObjectReview) -> Iterator[Finding]:
     old, new = archive_of(review.old), archive_of(review.new)
     if review.built_in and old and new and old.directory != new.directory and not is_rebuilt(review):
-        yield Risk(
+        yield Finding(
             RiskRule.UPGRADE_UNSUPPORTED,
             "postgresql.upgradedTo changes without a major upgrade, which an admission policy denies",
             "keep its old value",
         )
 
 
-def _archive_risks(review: ObjectReview, change: MajorChange) -> Iterator[Risk]:
+def _archive_risks(review: ObjectReview, change: MajorChange) -> Iterator[Finding]:
     archive = archive_of(review.new)
     if archive is None or archive != archive_of(review.old):
         return
@@ -124,15 +125,15 @@ def _archive_risks(review: ObjectReview, change: MajorChange) -> Iterator[Risk]:
         f"PostgreSQL {change.new} would archive to {archive.directory}, where it can overwrite the WAL files "
         f"of version {change.old} and has no base backup"
     )
-    yield Risk(RiskRule.ARCHIVE_REUSED, consequence, fix)
+    yield Finding(RiskRule.ARCHIVE_REUSED, consequence, fix)
 
 
-def _upgrade_risk(review: ObjectReview, change: MajorChange) -> Risk:
+def _upgrade_risk(review: ObjectReview, change: MajorChange) -> Finding:
     upgrade = f"PostgreSQL {change.old} to {change.new} is a major upgrade"
     if value_at(review.old, "spec", "replica", "enabled"):
         # The admission policy of an archived database keeps the standby running until it is replaced.
         is_protected = review.built_in and archive_of(review.old) is not None
-        return Risk(
+        return Finding(
             RiskRule.MAJOR_VERSION if is_protected else RiskRule.UPGRADE_UNSUPPORTED,
             f"{upgrade}, which a standby cannot perform in place",
             "delete the Cluster when its source has a base backup of the new version",
@@ -140,15 +141,17 @@ def _upgrade_risk(review: ObjectReview, change: MajorChange) -> Risk:
 
     if is_rebuilt(review):
         consequence = f"PostgreSQL {change.new} cannot restore the archive of version {change.old}"
-        return Risk(RiskRule.UPGRADE_UNSUPPORTED, consequence, "restore first, and upgrade in a later commit")
+        return Finding(
+            RiskRule.UPGRADE_UNSUPPORTED, consequence, "restore first, and upgrade in a later commit"
+        )
 
     old_system, new_system = _debian_release(review.old), _debian_release(review.new)
     if old_system and new_system and old_system != new_system:
         consequence = f"{upgrade}, which CloudNativePG cannot combine with a move to Debian {new_system}"
-        return Risk(RiskRule.UPGRADE_UNSUPPORTED, consequence, f"upgrade to a {old_system} image")
+        return Finding(RiskRule.UPGRADE_UNSUPPORTED, consequence, f"upgrade to a {old_system} image")
 
     fix = _FOLLOW_GUIDE if review.built_in else "take a base backup before and after it"
-    return Risk(RiskRule.MAJOR_VERSION, f"{upgrade}, during which the database is offline", fix)
+    return Finding(RiskRule.MAJOR_VERSION, f"{upgrade}, during which the database is offline", fix)
 
 
 def _debian_release(cluster: Manifest | None) -> str:

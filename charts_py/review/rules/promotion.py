@@ -7,11 +7,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Final
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.review.images import find_images, image_changes, is_same_build
-from charts_py.review.model import ManifestLookup, ObjectReview, Risk, configuration
+from charts_py.review.model import ManifestLookup, ObjectReview, configuration
 from charts_py.review.pod_index import POD_KINDS
 
 _PRODUCTION: Final = re.compile(r"(?<!pre[-_.])(?<!non[-_.])(?<![a-z])(production|prod|prd|live)(?![a-z])")
@@ -44,7 +45,7 @@ class DeployedImages:
         """Every region, including those that the change removes or renames."""
         return list(dict.fromkeys((*self._lookup.clusters(), *(cluster for cluster, _ in self._changed))))
 
-    def risks(self, review: ObjectReview) -> Iterator[Risk]:
+    def risks(self, review: ObjectReview) -> Iterator[Finding]:
         if not is_production(review.cluster) or not self._earlier or (review.built_in and review.old is None):
             return
         for _, image in image_changes(*review.changed_configurations):
@@ -57,7 +58,7 @@ class DeployedImages:
                 self._answers[key] = self._is_deployed(image, review.object.kind, clusters)
             if not self._answers[key]:
                 environments = ", ".join(sorted({cluster.partition("/")[0] for cluster in self._earlier}))
-                yield Risk(
+                yield Finding(
                     RiskRule.IMAGE_NOT_PROMOTED,
                     f"production gets {image.reference}, which no earlier environment ({environments}) has",
                     "deploy it there first. If a Helm chart or your own code sets the image, give each "

@@ -7,17 +7,18 @@ from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import integer, mapping, sequence, value_at
+from charts_py.contract.finding import Finding
 from charts_py.contract.risks import RiskRule
-from charts_py.review.model import REGION, ObjectReview, Risk
+from charts_py.review.model import REGION, ObjectReview
 from charts_py.review.rule_registry import on_apply, on_leave, on_prune
 
 _HALF_PERCENT: Final = 50
 
 
 @on_leave
-def data_left_behind(review: ObjectReview) -> Iterator[Risk]:
+def data_left_behind(review: ObjectReview) -> Iterator[Finding]:
     if review.other_cluster and review.has_volumes:
-        yield Risk(
+        yield Finding(
             RiskRule.DATA_LEFT_BEHIND,
             f"its volumes stay in cluster {review.argocd_cluster}, and the region starts without them in "
             f"{review.other_cluster}",
@@ -28,17 +29,17 @@ def data_left_behind(review: ObjectReview) -> Iterator[Risk]:
 
 
 @on_apply
-def region_gets_other_volumes(review: ObjectReview) -> Iterator[Risk]:
+def region_gets_other_volumes(review: ObjectReview) -> Iterator[Finding]:
     if not review.has_volumes:
         return
     if review.old is None and review.other_cluster:
-        yield Risk(
+        yield Finding(
             RiskRule.REGION_BEGINS_EMPTY,
             f"its volumes are new and empty, and the data stays in cluster {review.other_cluster}",
             "restore a backup in the new cluster; see novacron restore run",
         )
     if review.previous_region:
-        yield Risk(
+        yield Finding(
             RiskRule.DATA_OF_ANOTHER_REGION,
             f"its volumes in cluster {review.argocd_cluster} hold the data of {review.previous_region}, "
             f"and {review.cluster} would use them",
@@ -48,7 +49,7 @@ def region_gets_other_volumes(review: ObjectReview) -> Iterator[Risk]:
 
 @on_apply
 @on_prune
-def vms_no_longer_replicated(review: ObjectReview) -> Iterator[Risk]:
+def vms_no_longer_replicated(review: ObjectReview) -> Iterator[Finding]:
     if not review.is_a(REGION):
         return
     new_selections = [_selection(each) for each in sequence(review.new, "spec", "vms")]
@@ -58,7 +59,7 @@ def vms_no_longer_replicated(review: ObjectReview) -> Iterator[Risk]:
             for new_namespace, new_labels in new_selections
         ):
             label_text = f" with {' and '.join(sorted(labels))}" if labels else ""
-            yield Risk(
+            yield Finding(
                 RiskRule.VMS_UNPROTECTED,
                 f"the VMs in namespace {namespace}{label_text} are no longer replicated to another region",
                 "keep their entry in vms, or replicate them in another way",
@@ -71,13 +72,13 @@ def _selection(entry: Any) -> tuple[Any, set[str]]:
 
 
 @on_apply
-def etcd_fault_tolerance_reduced(review: ObjectReview) -> Iterator[Risk]:
+def etcd_fault_tolerance_reduced(review: ObjectReview) -> Iterator[Finding]:
     old, new = (integer(side, "spec", "dwcp", "acp", "nodes", default=0) for side in (review.old, review.new))
     if review.is_a(REGION) and 0 < new < old:
         # Imported here because the import takes longer than the review of a small change.
         from charts_py.contract.settings.dwcp import quorum
 
-        yield Risk(
+        yield Finding(
             RiskRule.FEWER_VOTERS,
             f"etcd shrinks from {old} to {new} members, so the number of member failures that it tolerates "
             f"drops from {old - quorum(old)} to {new - quorum(new)}",
@@ -88,19 +89,19 @@ def etcd_fault_tolerance_reduced(review: ObjectReview) -> Iterator[Risk]:
 
 
 @on_prune
-def etcd_or_its_budget_deleted(review: ObjectReview) -> Iterator[Risk]:
+def etcd_or_its_budget_deleted(review: ObjectReview) -> Iterator[Finding]:
     if review.is_a("StatefulSet.apps") and review.object.name == names.CONSENSUS:
         consequence = "every lock, lease and key of the region becomes unavailable"
-        yield Risk(RiskRule.CONSENSUS_REMOVED, consequence, "take an etcd snapshot first")
+        yield Finding(RiskRule.CONSENSUS_REMOVED, consequence, "take an etcd snapshot first")
     if review.is_a("PodDisruptionBudget.policy"):
         yield from _quorum(review)
 
 
-def _quorum(review: ObjectReview) -> Iterator[Risk]:
+def _quorum(review: ObjectReview) -> Iterator[Finding]:
     minimum = str(value_at(review.new, "spec", "minAvailable"))
     is_majority = minimum.endswith("%") and minimum[:-1].isdecimal() and int(minimum[:-1]) > _HALF_PERCENT
     if review.object.name == names.CONSENSUS and not is_majority:
-        yield Risk(
+        yield Finding(
             RiskRule.QUORUM_UNPROTECTED,
             "a node drain can evict enough etcd members to lose quorum",
             f"keep minAvailable above {_HALF_PERCENT}%, which is a quorum for any number of members",

@@ -6,15 +6,16 @@ from collections.abc import Iterator
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mappings, text
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import metrics
 from charts_py.contract.risks import RiskRule
-from charts_py.review.model import ObjectReview, Risk
+from charts_py.review.model import ObjectReview
 from charts_py.review.rule_registry import on_apply
 
 
 @on_apply
-def release_checks_changed(review: ObjectReview) -> Iterator[Risk]:
+def release_checks_changed(review: ObjectReview) -> Iterator[Finding]:
     """The queries are too long to compare by eye."""
     if not (
         review.updated and review.is_a("AnalysisTemplate.argoproj.io") and review.object.name == names.API
@@ -23,13 +24,13 @@ def release_checks_changed(review: ObjectReview) -> Iterator[Risk]:
 
     old, new = _requires_metrics(review.old), _requires_metrics(review.new)
     if new and not old:
-        yield Risk(
+        yield Finding(
             RiskRule.RELEASE_CHECKS_CHANGED,
             "a check whose metrics Prometheus lacks rolls the release back, including this one",
             "make sure that Prometheus scrapes the API and its gateway; see docs/guides/canary-releases.md",
         )
     elif old and not new:
-        yield Risk(
+        yield Finding(
             RiskRule.RELEASE_CHECKS_CHANGED,
             "a release can pass although Prometheus lacks the metrics of its checks",
             "verify each release yourself",

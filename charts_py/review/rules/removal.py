@@ -10,17 +10,12 @@ from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, mappings, string_set, text, value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.deletion_protection import holds_data
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import (
-    CRD,
-    REDIS,
-    WORKLOADS,
-    ObjectReview,
-    Risk,
-)
+from charts_py.review.model import CRD, REDIS, WORKLOADS, ObjectReview
 from charts_py.review.postgresql import is_moved_archive, is_renamed_schedule
 from charts_py.review.rule_registry import on_apply, on_prune
 from charts_py.review.rules.availability import AUTOSCALERS
@@ -30,46 +25,50 @@ _KEEP_DATA_ADVICE: Final = (
     "back up the data first, or set the sync option Prune=false on it and on its Namespace, and let every "
     "cluster sync that before you remove it"
 )
-_DATA: Final = Risk(RiskRule.DATA_DELETED, "its volumes are deleted with it", _KEEP_DATA_ADVICE)
-_BACKUPS: Final = Risk(
+_DATA: Final = Finding(RiskRule.DATA_DELETED, "its volumes are deleted with it", _KEEP_DATA_ADVICE)
+_BACKUPS: Final = Finding(
     RiskRule.BACKUPS_END,
     "it no longer creates or stores backups",
     "make sure that another object covers the same data",
     fleet_advice="; velero backup get lists the existing backups",
 )
-_WORKLOAD: Final = Risk(RiskRule.WORKLOAD_REMOVED, "its pods stop", "make sure that nothing depends on them")
-_ROUTE: Final = Risk(RiskRule.ROUTE_REMOVED, "clients that use it lose their route", "move the clients first")
-_AUTOSCALER: Final = Risk(
+_WORKLOAD: Final = Finding(
+    RiskRule.WORKLOAD_REMOVED, "its pods stop", "make sure that nothing depends on them"
+)
+_ROUTE: Final = Finding(
+    RiskRule.ROUTE_REMOVED, "clients that use it lose their route", "move the clients first"
+)
+_AUTOSCALER: Final = Finding(
     RiskRule.AUTOSCALER_REMOVED,
     "the workload keeps its current number of pods, and starts with one pod in a new cluster",
     "make sure that another autoscaler takes over, or set spec.replicas to the current number of pods",
 )
-_RENEWAL: Final = Risk(
+_RENEWAL: Final = Finding(
     RiskRule.DEPENDENCY_REMOVED,
     "the Secrets that depend on it are no longer renewed",
     "make sure that no pod uses those Secrets",
 )
-_ADMISSION: Final = Risk(
+_ADMISSION: Final = Finding(
     RiskRule.ADMISSION_WEAKENED,
     "the API server accepts the requests that it rejected",
     "keep it unless another policy replaces it",
 )
-_MONITORING: Final = Risk(
+_MONITORING: Final = Finding(
     RiskRule.MONITORING_REMOVED,
     "the alerts that depend on it no longer fire",
     "make sure that you do not need them",
 )
-_ROLE_KEPT: Final = Risk(
+_ROLE_KEPT: Final = Finding(
     RiskRule.ACCESS_LEFT,
     "PostgreSQL keeps the role, and its password stays valid",
     "run DROP ROLE, or ALTER ROLE with NOLOGIN, unless you also delete the database cluster",
-    reduced_severity=Severity.WARNING,
+    severity=Severity.WARNING,
 )
-_DISABLED_ROLE: Final = Risk(
+_DISABLED_ROLE: Final = Finding(
     RiskRule.RECORD_DROPPED,
     "a region that has not yet disabled the role keeps its login and its password",
     "make sure that every region has synced",
-    reduced_severity=Severity.WARNING,
+    severity=Severity.WARNING,
 )
 KINDS_WITH_PODS: Final = (
     *(*WORKLOADS, REDIS, "CronJob.batch", "Pod", "ReplicaSet.apps", "Pooler.postgresql.cnpg.io"),
@@ -77,12 +76,12 @@ KINDS_WITH_PODS: Final = (
 )
 _REDIS_GROUP: Final = "redis.redis.opstreelabs.in"
 
-_DATA_LOSS_BY_KIND: Final[Mapping[str, Risk]] = {
-    "VolumeSnapshot.snapshot.storage.k8s.io": replace(_DATA, consequence="the snapshot is deleted"),
+_DATA_LOSS_BY_KIND: Final[Mapping[str, Finding]] = {
+    "VolumeSnapshot.snapshot.storage.k8s.io": replace(_DATA, problem="the snapshot is deleted"),
     "Database.postgresql.cnpg.io": replace(
-        _DATA, consequence="PostgreSQL drops the database with all of its tables"
+        _DATA, problem="PostgreSQL drops the database with all of its tables"
     ),
-    CRD: Risk(
+    CRD: Finding(
         RiskRule.KIND_REMOVED,
         "every object of its kind is deleted",
         "keep the CRD until its objects are unused",
@@ -90,13 +89,13 @@ _DATA_LOSS_BY_KIND: Final[Mapping[str, Risk]] = {
 }
 """The kinds whose deletion destroys data other than volumes."""
 
-_RISK_BY_KIND: Final[Mapping[str, Risk]] = {
-    "NodePool.karpenter.sh": Risk(
+_RISK_BY_KIND: Final[Mapping[str, Finding]] = {
+    "NodePool.karpenter.sh": Finding(
         RiskRule.NODES_REMOVED,
         "Karpenter drains and terminates all of its nodes",
         "make sure that another node pool can run their pods",
     ),
-    "PodDisruptionBudget.policy": Risk(
+    "PodDisruptionBudget.policy": Finding(
         RiskRule.BUDGET_REMOVED,
         "a node drain can evict all of its pods at once",
         "keep the PodDisruptionBudget",
@@ -140,7 +139,7 @@ _RISK_BY_KIND: Final[Mapping[str, Risk]] = {
 
 
 @on_prune
-def needed_object_deleted(review: ObjectReview) -> Iterator[Risk]:
+def needed_object_deleted(review: ObjectReview) -> Iterator[Finding]:
     risk = _RISK_BY_KIND.get(qualified_kind(review.object))
     is_temporary_policy = risk is _ADMISSION and is_for_recovery(review, review.old)
     if risk and not is_temporary_policy and not is_renamed_schedule(review) and not is_moved_archive(review):
@@ -160,7 +159,7 @@ def needed_object_deleted(review: ObjectReview) -> Iterator[Risk]:
         and value_at(review.old, "spec", "mtls", "mode") == "STRICT"
     ):
         consequence = "its workloads accept plaintext connections unless a wider policy is STRICT"
-        yield Risk(RiskRule.MTLS_OPTIONAL, consequence, "keep the PeerAuthentication")
+        yield Finding(RiskRule.MTLS_OPTIONAL, consequence, "keep the PeerAuthentication")
 
 
 def _target_sets_replicas(autoscaler: ObjectReview) -> bool:
@@ -173,13 +172,13 @@ def _target_sets_replicas(autoscaler: ObjectReview) -> bool:
 
 
 @on_prune
-def data_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def data_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if volume := _retained_volume(review, cluster):
-        yield Risk(
+        yield Finding(
             RiskRule.VOLUME_REPLACED,
             f"the PersistentVolume {volume} retains the data, but no new claim binds to it automatically",
             "to use the data again, clear the volume's claimRef and name the volume in the new claim",
-            reduced_severity=Severity.WARNING,
+            severity=Severity.WARNING,
         )
     elif (loss := _data_loss(review)) and not _ends_federation(review, cluster):
         yield loss
@@ -212,13 +211,13 @@ def _retained_volume(review: ObjectReview, cluster: ClusterChange) -> str:
 
 
 @on_apply
-def node_architecture_changed(review: ObjectReview) -> Iterator[Risk]:
+def node_architecture_changed(review: ObjectReview) -> Iterator[Finding]:
     if not review.is_a("NodePool.karpenter.sh"):
         return
 
     old, new = _architectures(review.old), _architectures(review.new)
     if new and old - new:
-        yield Risk(
+        yield Finding(
             RiskRule.NODES_REMOVED,
             f"Karpenter replaces its {' and '.join(sorted(old - new))} nodes",
             f"make sure that every image on those nodes also runs on {' and '.join(sorted(new))}",
@@ -233,23 +232,23 @@ def _architectures(pool: Manifest | None) -> set[str]:
 
 
 @on_apply
-def add_on_emptied(review: ObjectReview) -> Iterator[Risk]:
+def add_on_emptied(review: ObjectReview) -> Iterator[Finding]:
     if review.updated and argo.is_emptied(review.new) and not argo.is_emptied(review.old):
         consequence = (
             "the add-on's pods stop, and any PVC of its chart is deleted, when you confirm the deletion"
         )
-        yield Risk(RiskRule.WORKLOAD_REMOVED, consequence, "make sure that nothing else uses the add-on")
+        yield Finding(RiskRule.WORKLOAD_REMOVED, consequence, "make sure that nothing else uses the add-on")
 
 
 @on_prune
-def namespace_deleted_with_contents(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def namespace_deleted_with_contents(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if not review.is_a("Namespace") or _ends_federation(review, cluster):
         return
     remaining = map(ObjectId.of, cluster.all_remaining())
     contents = sorted(str(identity) for identity in remaining if identity.namespace == review.object.name)
     if contents:
         consequence = f"objects that are still in Git are deleted with it: {join_truncated(contents, 5)}"
-        yield Risk(RiskRule.DATA_DELETED, consequence, "keep the Namespace")
+        yield Finding(RiskRule.DATA_DELETED, consequence, "keep the Namespace")
 
 
 def is_wiped_by_sync(manifest: Manifest | None) -> bool:
@@ -258,38 +257,38 @@ def is_wiped_by_sync(manifest: Manifest | None) -> bool:
 
 
 @on_apply
-def recreation_deletes_data(review: ObjectReview) -> Iterator[Risk]:
+def recreation_deletes_data(review: ObjectReview) -> Iterator[Finding]:
     if review.updated and argo.is_recreated(review.old, review.new) and _data_loss(review):
         consequence = "Argo CD deletes and recreates it, so its volumes are deleted"
         fix = "remove the hook annotation or Force=true, from Git and with kubectl from the live object"
-        yield Risk(RiskRule.DATA_DELETED, consequence, fix)
+        yield Finding(RiskRule.DATA_DELETED, consequence, fix)
     elif is_wiped_by_sync(review.new):
         consequence = "every later sync of its Application deletes and recreates it, with its data"
-        yield Risk(RiskRule.VOLUMES_DELETED_LATER, consequence, "remove the hook annotation or Force=true")
+        yield Finding(RiskRule.VOLUMES_DELETED_LATER, consequence, "remove the hook annotation or Force=true")
 
 
 @on_apply
-def object_moves_to_other_application(review: ObjectReview) -> Iterator[Risk]:
+def object_moves_to_other_application(review: ObjectReview) -> Iterator[Finding]:
     if review.layers and not argo.is_never_pruned(review.old):
         old, new = review.layers
-        yield Risk(
+        yield Finding(
             RiskRule.APPLICATION_CHANGED,
             f"it moves from the {old} Application to the {new} Application, "
             f"and {old} prunes it if it syncs first",
             "set the sync option Prune=false, and let every cluster sync that before you move the object",
-            reduced_severity=None if _data_loss(review) else Severity.WARNING,
+            severity=Severity.DANGER if _data_loss(review) else Severity.WARNING,
         )
     elif review.new_application and review.changes:
-        yield Risk(
+        yield Finding(
             RiskRule.APPLICATION_CHANGED,
             f"it changes while it moves to the Application of {review.new_application}, and its previous "
             "Application reverts the change until Argo CD has polled this commit for it",
             "merge the move first, and change the object after both Applications have synced",
-            reduced_severity=Severity.WARNING,
+            severity=Severity.WARNING,
         )
 
 
-def _data_loss(review: ObjectReview) -> Risk | None:
+def _data_loss(review: ObjectReview) -> Finding | None:
     """Return the risk of deleting the old object, if it holds data."""
     if review.old is None or not holds_data(review.old):
         return None
@@ -298,4 +297,4 @@ def _data_loss(review: ObjectReview) -> Risk | None:
     storage = mapping(review.old, "spec", "storage")
     if storage.get("keepAfterDelete") and storage.get("volumeClaimTemplate"):
         return None
-    return replace(_DATA, consequence="all of its keys are deleted with it")
+    return replace(_DATA, problem="all of its keys are deleted with it")

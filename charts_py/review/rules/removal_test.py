@@ -33,7 +33,7 @@ def web(image, **metadata):
 def test_force_and_replace_count_from_either_version(old, new):
     (verdict,) = verdicts(*([database(when_deleted="Delete", **options(value))] for value in (old, new)))
     assert verdict.effect is Effect.RECREATED
-    assert [risk.rule.id for risk in verdict.risks] == ["data-deleted"]
+    assert [risk.rule for risk in verdict.risks] == ["data-deleted"]
 
 
 def test_new_object_with_data_with_force_and_replace_is_a_danger():
@@ -53,7 +53,7 @@ def test_protected_claim_is_deleted_with_its_namespace_only_in_that_region():
     after = {"production/two/app": [NAMESPACE]}
     claims = {each.clusters: each for each in verdicts(before, after) if each.object.name == "orders"}
     deleted, kept = claims[REGION,], claims["production/two",]
-    assert (deleted.effect, deleted.risks[0].rule.id) == (Effect.PRUNED, "data-deleted")
+    assert (deleted.effect, deleted.risks[0].rule) == (Effect.PRUNED, "data-deleted")
     assert "deleted with the Namespace shop" in deleted.detail
     assert kept.effect is Effect.LEFT
     assert "a cluster that has not synced that option yet prunes it" in kept.detail
@@ -61,7 +61,7 @@ def test_protected_claim_is_deleted_with_its_namespace_only_in_that_region():
 
 def test_pruned_namespace_names_the_objects_that_are_still_in_git():
     (verdict,) = verdicts([NAMESPACE, web("web:1")], [web("web:1")])
-    assert any("Deployment.apps shop/web" in risk.consequence for risk in verdict.risks)
+    assert any("Deployment.apps shop/web" in risk.problem for risk in verdict.risks)
 
 
 @pytest.mark.parametrize(

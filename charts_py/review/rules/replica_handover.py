@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.model import WORKLOADS, ObjectReview, Risk
+from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.risks import RiskRule
+from charts_py.review.model import WORKLOADS, ObjectReview
 from charts_py.review.rule_registry import on_apply
 
 
 @on_apply
-def replicas_reset_to_one(review: ObjectReview) -> Iterator[Risk]:
+def replicas_reset_to_one(review: ObjectReview) -> Iterator[Finding]:
     """Kubernetes resets a field to its default when its last owner stops applying it.
 
     An autoscaler that the same change adds does not help, because it owns the field only after it has scaled.
@@ -25,11 +26,11 @@ def replicas_reset_to_one(review: ObjectReview) -> Iterator[Risk]:
         remedy = "remove replicas with `kubectl apply edit-last-applied`"
     else:
         remedy = "apply only spec.replicas with `kubectl apply --server-side --field-manager=handover`"
-    yield Risk(
+    yield Finding(
         RiskRule.REPLICAS_RESET,
         f"without spec.replicas, it drops from {old} pods to 1 until an autoscaler reacts",
         f"in each cluster, {remedy} before you merge, and then waive this risk; see "
         '"Replace replicas with an autoscaler" in the Argo CD guide',
         # If the Application ignores the field, an autoscaler may already own it.
-        reduced_severity=Severity.WARNING if review.sync_note and review.sync_note.skips else None,
+        severity=Severity.WARNING if review.sync_note and review.sync_note.skips else Severity.DANGER,
     )

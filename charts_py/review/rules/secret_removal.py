@@ -6,10 +6,11 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, text, walk_mappings
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import ObjectId, qualified_kind
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import CRD, ObjectReview, Risk
+from charts_py.review.model import CRD, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.rule_registry import on_prune
 
@@ -18,16 +19,16 @@ _ANY_NAMESPACE: Final = "*"
 _ARGOCD_LABEL: Final = "argocd.argoproj.io/secret-type"
 """Argo CD finds its Secrets by this label instead of by name."""
 
-_IN_USE: Final = Risk(
+_IN_USE: Final = Finding(
     RiskRule.DEPENDENCY_REMOVED, "pods that use it can no longer start", "remove the references to it first"
 )
-_UNUSED: Final = Risk(
+_UNUSED: Final = Finding(
     RiskRule.DEPENDENCY_REMOVED,
     "the Secret is deleted, and no remaining manifest of its namespace names it",
     "make sure that no Helm add-on or other client reads it",
-    reduced_severity=Severity.NOTICE,
+    severity=Severity.NOTICE,
 )
-_POSSIBLY_IN_USE: Final = Risk(
+_POSSIBLY_IN_USE: Final = Finding(
     RiskRule.DEPENDENCY_REMOVED,
     "the Secret is deleted, and an Application that was not rendered may use it",
     "make sure that no Application reads it",
@@ -35,7 +36,7 @@ _POSSIBLY_IN_USE: Final = Risk(
 
 
 @on_prune
-def secret_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def secret_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if not review.is_a(*_SECRET_KINDS):
         return
     name = text(review.old, "spec", "target", "name") or review.object.name

@@ -8,10 +8,11 @@ from typing import Any, Final
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import entries, mapping, mappings, string_map, text, value_at
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import WORKLOADS, Effect, ObjectReview, Risk
+from charts_py.review.model import WORKLOADS, Effect, ObjectReview
 from charts_py.review.rule_registry import on_apply
 from charts_py.validation.checks.pods import PodTemplate, pod_template
 
@@ -33,7 +34,7 @@ class _Use:
 
 
 @on_apply
-def pods_keep_old_config(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def pods_keep_old_config(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if not review.updated:
         return
     kind, name, keys = _changed_keys(review)
@@ -46,17 +47,17 @@ def pods_keep_old_config(review: ObjectReview, cluster: ClusterChange) -> Iterat
             (updated if use.is_updated else frozen).add(use.workload)
     if frozen:
         consequence = f"the running pods of {_names(frozen)} keep the old value"
-        yield Risk(RiskRule.OLD_CONFIG_IN_USE, consequence, _FIX, fleet_advice=_FLEET_ADVICE)
+        yield Finding(RiskRule.OLD_CONFIG_IN_USE, consequence, _FIX, fleet_advice=_FLEET_ADVICE)
     if updated - frozen and not review.built_in:  # NovaCron's own programs reload their files
         consequence = (
             f"the running pods of {_names(updated - frozen)} get the new files, "
             "but keep the old value unless they reload them"
         )
-        yield Risk(
+        yield Finding(
             RiskRule.OLD_CONFIG_IN_USE,
             consequence,
             _FIX,
-            reduced_severity=Severity.NOTICE,
+            severity=Severity.NOTICE,
             fleet_advice=_FLEET_ADVICE,
         )
 

@@ -46,7 +46,7 @@ def test_risk_names_the_workloads_that_do_not_restart_and_offers_the_checksum():
     web, worker = workload("web", ENV_FROM), workload("worker", ENV_FROM)
     restarted = workload("worker", f"{ENV_FROM}\nserviceAccountName: other")
     (risk,) = risks([OLD, web, worker], [NEW, web, restarted, workload("new", ENV_FROM)])
-    assert risk.consequence == "the running pods of Deployment.apps shop/web keep the old value"
+    assert risk.problem == "the running pods of Deployment.apps shop/web keep the old value"
     assert "novacron.io/restart-on-config-change" in risk.fix
 
 

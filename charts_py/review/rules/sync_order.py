@@ -11,10 +11,11 @@ from typing import Final, NamedTuple
 
 from charts_py.contract.accessors import mapping, string_map, text, value_at
 from charts_py.contract.argocd import objects as argo
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import Effect, ObjectReview, Risk
+from charts_py.review.model import Effect, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.pod_references import CLAIM, references, references_to
 from charts_py.review.rule_registry import on_apply
@@ -56,7 +57,7 @@ def _step_of(manifest: Manifest | None) -> _Step | None:
 
 
 @on_apply
-def needs_later_object(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def needs_later_object(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     required = _requirements(review.object, review.new)
     if not required or review.built_in:
         return
@@ -100,7 +101,7 @@ def _holds_back(review: ObjectReview, step: _Step, provider: _Provider, cluster:
     )
 
 
-def _later_object_risk(step: _Step, provider: _Provider, *, is_hook: bool, is_missing: bool) -> Risk:
+def _later_object_risk(step: _Step, provider: _Provider, *, is_hook: bool, is_missing: bool) -> Finding:
     kind = provider.object.kind
     if step.phase == provider.step.phase:
         fix = f"move the {kind} to sync wave {step.wave}"
@@ -115,16 +116,16 @@ def _later_object_risk(step: _Step, provider: _Provider, *, is_hook: bool, is_mi
     subject = f"this {step.phase} hook" if is_hook else "it"
     later_step = provider.step.described_after(step)
     outcome = "the sync cannot finish" if is_missing else "the first sync in a new cluster can stall"
-    return Risk(
+    return Finding(
         RiskRule.HOOK_NEEDS_LATER_OBJECT if is_hook else RiskRule.SYNC_DEADLOCK,
         f"{subject} needs {provider.object}, which belongs to {later_step}, so {outcome}",
         fix,
-        reduced_severity=None if is_missing else Severity.WARNING,
+        severity=Severity.DANGER if is_missing else Severity.WARNING,
     )
 
 
 @on_apply
-def moves_after_its_consumer(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def moves_after_its_consumer(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if review.old is None or review.new is None or review.built_in:
         return
     old_step = _step_of(review.old)
@@ -141,18 +142,18 @@ def moves_after_its_consumer(review: ObjectReview, cluster: ClusterChange) -> It
                 continue
             if _has_custom_health(consumer.object, cluster):
                 continue
-            yield Risk(
+            yield Finding(
                 RiskRule.SYNC_DEADLOCK,
                 f"{consumer.object} needs it, but it now belongs to {step.described_after(consumer.step)}, "
                 "so the first sync in a new cluster can stall",
                 f"keep it in the phase and sync wave of the {consumer.object.kind}, or in an earlier one",
-                reduced_severity=Severity.WARNING,  # Existing clusters already have the object.
+                severity=Severity.WARNING,  # Existing clusters already have the object.
             )
             return
 
 
 @on_apply
-def claim_waits_for_later_pod(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def claim_waits_for_later_pod(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if not review.is_a(CLAIM) or review.old is not None or text(review.new, "spec", "volumeName"):
         return
     step = _step_of(review.new)
@@ -173,12 +174,12 @@ def claim_waits_for_later_pod(review: ObjectReview, cluster: ClusterChange) -> I
     else:
         return
     may_exist = any(cluster.effect(consumer) is None for _, consumer in consumers)
-    yield Risk(
+    yield Finding(
         RiskRule.SYNC_DEADLOCK,
         f"the sync cannot finish {condition}: Argo CD waits until the PVC is bound, but its first consumer, "
         f"{first_consumer}, belongs to {first_step.described_after(step)}",
         "put the PVC and that workload in the same phase and sync wave",
-        reduced_severity=Severity.WARNING if storage_class is None or may_exist else None,
+        severity=Severity.WARNING if storage_class is None or may_exist else Severity.DANGER,
     )
 
 

@@ -6,23 +6,24 @@ from collections.abc import Iterator
 
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.argocd.exclusions import exclusion
+from charts_py.contract.finding import Finding
 from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import Effect, ObjectReview, Risk
+from charts_py.review.model import Effect, ObjectReview
 from charts_py.review.rule_registry import on_apply
 
 
 @on_apply
-def kind_ignored_by_argocd(review: ObjectReview) -> Iterator[Risk]:
+def kind_ignored_by_argocd(review: ObjectReview) -> Iterator[Finding]:
     if not review.applied_manually and (excluded := exclusion(review.object)):
-        yield Risk(RiskRule.KIND_IGNORED, *excluded)
+        yield Finding(RiskRule.KIND_IGNORED, *excluded)
 
 
 @on_apply
-def hook_change_starts_no_sync(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def hook_change_starts_no_sync(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     is_sync_hook = argo.is_hook(review.new) and argo.sync_phases(review.new)
     if is_sync_hook and review.application and review.application not in cluster.index(_out_of_sync):
-        yield Risk(
+        yield Finding(
             RiskRule.SYNC_NOT_STARTED,
             "this change starts no sync, because Argo CD does not compare hooks, so the hook does not run",
             "run argocd app sync, or change another object of the Application too",

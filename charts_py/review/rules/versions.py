@@ -5,21 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from charts_py.contract.accessors import text
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.image_reference import Image
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.contract.runtime_images import is_local_image
 from charts_py.contract.version_order import is_older
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.databases import major_upgrades
 from charts_py.review.images import image_changes
-from charts_py.review.model import ObjectReview, Risk
+from charts_py.review.model import ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.postgresql import major_change
 from charts_py.review.rule_registry import on_apply
 
 
 @on_apply
-def image_origin_or_version_changed(review: ObjectReview) -> Iterator[Risk]:
+def image_origin_or_version_changed(review: ObjectReview) -> Iterator[Finding]:
     for old, new in image_changes(*review.changed_configurations):
         if old is not None and new is not None:
             yield from _origin_risks(old, new)
@@ -27,7 +28,7 @@ def image_origin_or_version_changed(review: ObjectReview) -> Iterator[Risk]:
 
 
 @on_apply
-def database_upgraded_on_old_volume(review: ObjectReview) -> Iterator[Risk]:
+def database_upgraded_on_old_volume(review: ObjectReview) -> Iterator[Finding]:
     for old, new in major_upgrades(review.old, review.new):
         if new.is_postgresql:
             problem = (
@@ -38,11 +39,11 @@ def database_upgraded_on_old_volume(review: ObjectReview) -> Iterator[Risk]:
             problem = "the database may reject the data on its volume, or convert it with no way back"
             fix = "back up the database, and follow its upgrade procedure"
         consequence = f"{old.image.tag} to {new.image.tag} is a major upgrade, and {problem}"
-        yield Risk(RiskRule.MAJOR_VERSION, consequence, fix)
+        yield Finding(RiskRule.MAJOR_VERSION, consequence, fix)
 
 
 @on_apply
-def image_tag_lost(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def image_tag_lost(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """Yield a risk for an untagged image that had a tag in this object, or in one that the change removes."""
     if not review.is_a(*POD_KINDS):
         return  # In Helm values and custom resources, an omitted tag selects a default version.
@@ -51,7 +52,7 @@ def image_tag_lost(review: ObjectReview, cluster: ClusterChange) -> Iterator[Ris
             continue
         previous = old or cluster.index(_removed_images).get(new.full_name)
         if previous is not None and (previous.digest or previous.tag not in ("", "latest")):
-            yield Risk(
+            yield Finding(
                 RiskRule.IMAGE_TAG_LOST,
                 f"{new.name} has no tag, so pods run latest instead of {previous.revision}",
                 "set the tag",
@@ -60,7 +61,7 @@ def image_tag_lost(review: ObjectReview, cluster: ClusterChange) -> Iterator[Ris
 
 
 @on_apply
-def image_no_longer_pulled(review: ObjectReview) -> Iterator[Risk]:
+def image_no_longer_pulled(review: ObjectReview) -> Iterator[Finding]:
     if not review.is_a(*POD_KINDS):
         return
     old_configuration, new_configuration = review.changed_configurations
@@ -73,12 +74,12 @@ def image_no_longer_pulled(review: ObjectReview) -> Iterator[Risk]:
             fix = "set images.registry to your registry or mirror, or load the image into every node"
         else:
             fix = "keep the pull policy, or load the image into every node"
-        yield Risk(
+        yield Finding(
             RiskRule.IMAGE_NOT_PULLED,
             f"nodes no longer pull {image}, so its pods cannot start on a node that lacks it",
             fix,
             # The nodes that run the pods today already have an unchanged image.
-            reduced_severity=Severity.WARNING if text(old, "image") == image else None,
+            severity=Severity.WARNING if text(old, "image") == image else Severity.DANGER,
         )
 
 
@@ -91,13 +92,15 @@ def _removed_images(cluster: ClusterChange) -> dict[str, Image]:
     return images
 
 
-def _origin_risks(old: Image, new: Image) -> Iterator[Risk]:
+def _origin_risks(old: Image, new: Image) -> Iterator[Finding]:
     if old.full_name != new.full_name:
         consequence = f"{new.name} replaces {old.name}"
-        yield Risk(RiskRule.IMAGE_FROM_ELSEWHERE, consequence, "make sure that you trust it and can pull it")
+        yield Finding(
+            RiskRule.IMAGE_FROM_ELSEWHERE, consequence, "make sure that you trust it and can pull it"
+        )
     if old.digest and not new.digest:
         consequence = f"anyone who can push to {new.name} decides what runs"
-        yield Risk(
+        yield Finding(
             RiskRule.IMAGE_UNPINNED,
             consequence,
             "pin the digest",
@@ -107,23 +110,23 @@ def _origin_risks(old: Image, new: Image) -> Iterator[Risk]:
         consequence = (
             f"the digest is unchanged, so the build of {old.tag} keeps running under the tag {new.tag}"
         )
-        yield Risk(RiskRule.SAME_BUILD, consequence, f"pin the digest of {new.tag}")
+        yield Finding(RiskRule.SAME_BUILD, consequence, f"pin the digest of {new.tag}")
 
 
-def _version_risks(review: ObjectReview, old: Image, new: Image) -> Iterator[Risk]:
+def _version_risks(review: ObjectReview, old: Image, new: Image) -> Iterator[Finding]:
     if old.program != new.program:
         return  # the versions of different programs cannot be compared
     if major_change(review):
         return  # `rules/postgresql.py` reports it.
     if is_older(new.tag, old.tag):
         consequence = f"{new.tag} may be unable to read the data that {old.tag} has stored"
-        yield Risk(RiskRule.OLDER_VERSION, consequence, "check that the downgrade is supported")
+        yield Finding(RiskRule.OLDER_VERSION, consequence, "check that the downgrade is supported")
     elif old.major is not None and new.major is not None and new.major > old.major:
         if any(database.image == new for _, database in major_upgrades(review.old, review.new)):
             return  # `database_upgraded_on_old_volume` reports it.
-        yield Risk(
+        yield Finding(
             RiskRule.MAJOR_VERSION,
             f"{old.tag} to {new.tag} is a major upgrade",
             "read the upgrade notes",
-            reduced_severity=Severity.NOTICE,
+            severity=Severity.NOTICE,
         )

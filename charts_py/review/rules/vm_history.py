@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import integer, mapping, mappings, number, text, texts, value_at
+from charts_py.contract.finding import Finding
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.processes import commands
@@ -21,7 +22,7 @@ from charts_py.contract.risks import RiskRule
 from charts_py.contract.settings.dwcp import DEFAULT_KEEP_DAILY
 from charts_py.contract.version_order import is_older, version_numbers
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import ObjectReview, Risk
+from charts_py.review.model import ObjectReview
 from charts_py.review.rule_registry import on_apply
 from charts_py.validation.agent_config import agent_settings
 
@@ -45,7 +46,7 @@ class _Retention:
 
 
 @on_apply
-def vm_history_shortened(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def vm_history_shortened(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if review.object.namespace != names.NAMESPACE or not review.is_a("ConfigMap", _STATEFUL_SET):
         return
     old, new = cluster.index(_retentions)
@@ -57,7 +58,7 @@ def vm_history_shortened(review: ObjectReview, cluster: ClusterChange) -> Iterat
     cause = new.config_map if is_same_file and old.history != new.history else _STORE
     if review.object == cause and (losses := _losses(old, new)):
         is_default = number(new.history, _DAILY) is None
-        yield Risk(
+        yield Finding(
             RiskRule.DATA_DELETED,
             f"the replica store deletes older VM recovery points, which no backup has: {'; '.join(losses)}",
             "keep the values of store.history" + (f", and set {_DAILY} explicitly" if is_default else ""),

@@ -7,12 +7,12 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.renderers.errors import NotRenderedError
-from charts_py.review.model import Risk
 from charts_py.review.unused_inputs.missing_files import missing_values_files
 from charts_py.review.unused_inputs.model import SourceChange, Suspect
 from charts_py.review.unused_inputs.patches import unmatched_patches
@@ -27,12 +27,12 @@ _SAMPLE_SIZE: Final = 3
 
 class UnusedInput(NamedTuple):
     file: str
-    risk: Risk
+    risk: Finding
 
-    def file_risk(self, waivers: Iterable[Waiver]) -> Risk:
+    def file_risk(self, waivers: Iterable[Waiver]) -> Finding:
         """Return the risk as the report lists it. It has no object, so a waiver names its file."""
-        risk = replace(self.risk, consequence=f"{self.file}: {self.risk.consequence}")
-        if waiver := find_waiver(waivers, risk.rule.id, self.file, today=utc_today()):
+        risk = replace(self.risk, problem=f"{self.file}: {self.risk.problem}")
+        if waiver := find_waiver(waivers, risk.rule, self.file, today=utc_today()):
             return risk.waived(waiver.expires, waiver.reason)
         return risk
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.risks import RiskRule
-from charts_py.review.model import Risk
 from charts_py.review.unused_inputs.model import SourceChange, SourceVersion, Suspect
 
 
@@ -21,7 +21,7 @@ def missing_values_files(change: SourceChange) -> Iterator[Suspect]:
         return
     for path, exists in files.items():
         if not exists and old_files.get(path) is not False:
-            risk = Risk(
+            risk = Finding(
                 RiskRule.VALUES_FILE_MISSING,
                 f"the values file {path} does not exist, and Argo CD renders the chart without it",
                 "add the file or correct its path, unless it is optional",

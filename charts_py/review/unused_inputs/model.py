@@ -7,13 +7,13 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.inputs.kustomizations import References, find_references
 from charts_py.renderers.kustomization import serialize
 from charts_py.renderers.objects import Rendering, RepeatedKey
 from charts_py.renderers.repository import Repository
 from charts_py.renderers.source import Request, Source, SourceType
-from charts_py.review.model import Risk
 
 
 @dataclass(frozen=True, eq=False)
@@ -93,7 +93,7 @@ class Suspect:
     file: str
     subject: str
     """Identifies the input within its file."""
-    risk: Risk
+    risk: Finding
     is_independent: bool = False
     """Whether the risk stands even if other sources use the input."""
     confirm: Callable[[], bool] | None = None

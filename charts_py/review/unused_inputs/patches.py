@@ -7,12 +7,12 @@ from functools import partial
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract.accessors import mappings, string_map
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.renderers.errors import BrokenSourceError
 from charts_py.renderers.source import SourceType
 from charts_py.review.helm_values import parse_mapping
-from charts_py.review.model import Risk
 from charts_py.review.unused_inputs.model import SourceChange, SourceVersion, Suspect
 
 _FAILING_PATCH: Final = '[{"op": "test", "path": "/kind", "value": "-"}]'
@@ -55,7 +55,7 @@ def unmatched_patches(change: SourceChange) -> Iterator[Suspect]:
 
 
 def _suspect(patch: _Patch, outcome: str, confirm: Callable[[], bool]) -> Suspect:
-    risk = Risk(
+    risk = Finding(
         RiskRule.PATCH_UNMATCHED,
         f"the patch for {patch.description} {outcome}, so it has no effect",
         "correct its target, which can select only the objects of this kustomization",

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.risks import RiskRule
 from charts_py.renderers.objects import RepeatedKey
-from charts_py.review.model import Risk
 from charts_py.review.unused_inputs.model import SourceChange, Suspect
 
 
@@ -21,8 +21,8 @@ def newly_repeated(old: Iterable[RepeatedKey], new: Iterable[RepeatedKey]) -> li
     return list(Counter(new) - Counter(old))
 
 
-def repetition_risk(repeated: RepeatedKey) -> Risk:
-    return Risk(
+def repetition_risk(repeated: RepeatedKey) -> Finding:
+    return Finding(
         RiskRule.KEY_REPEATED,
         f"{repeated.object} repeats the key {repeated.key}, so only its last value has an effect",
         "check the indentation, or remove one of the two keys",

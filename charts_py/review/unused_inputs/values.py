@@ -7,11 +7,11 @@ from functools import cache, partial
 from typing import Any
 
 from charts_py.contract.accessors import value_at
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule
 from charts_py.renderers.errors import BrokenSourceError
 from charts_py.review.helm_values import parse_mapping
-from charts_py.review.model import Risk
 from charts_py.review.unused_inputs.chart_keys import ChartKeys, Key, all_keys
 from charts_py.review.unused_inputs.model import SourceChange, Suspect
 from charts_py.review.unused_inputs.releases import ChartInstallation, Layer, releases
@@ -56,7 +56,7 @@ class UnreadValues:
 
             reported_features.add(feature)
             name = ".".join(key)
-            risk = Risk(
+            risk = Finding(
                 RiskRule.VALUE_UNUSED,
                 f"the new value of {name} has no effect on the chart's output",
                 "check whether another value overrides it, and under which condition a template reads it",
@@ -139,12 +139,12 @@ def _chart_changes(old: ChartInstallation, new: ChartInstallation, change: Sourc
     return bool(change.changed_paths - {layer.file for layer in new.layers})
 
 
-def _risk(key: Key, nearest: Key | None, *, is_dropped: bool) -> Risk:
+def _risk(key: Key, nearest: Key | None, *, is_dropped: bool) -> Finding:
     name = ".".join(key)
     fix = f"the nearest key is {'.'.join(nearest)}" if nearest else "check the chart's values.yaml"
     if is_dropped:
-        return Risk(RiskRule.VALUE_UNUSED, f"the chart no longer reads {name}, so it has no effect", fix)
-    return Risk(RiskRule.VALUE_UNUSED, f"the chart does not read {name}, so it has no effect", fix)
+        return Finding(RiskRule.VALUE_UNUSED, f"the chart no longer reads {name}, so it has no effect", fix)
+    return Finding(RiskRule.VALUE_UNUSED, f"the chart does not read {name}, so it has no effect", fix)
 
 
 def _is_empty(value: Any) -> bool:

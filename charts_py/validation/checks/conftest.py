@@ -10,9 +10,9 @@ import pytest
 import yaml
 
 from charts_py.contract.external import ExternalObject
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.validation.checks.registry import run
-from charts_py.validation.finding import Finding
 
 CLUSTER = "test/us-east-1"
 DELETE = object()

@@ -9,12 +9,12 @@ from typing import Final, get_args
 import msgspec
 
 from charts_py.contract.accessors import identify
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.schema.patterns import RULE_ID
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.settings.checks import Level
-from charts_py.validation.finding import Finding
 
 PREFIX: Final = "org-"
 """No built-in rule or risk starts with this, so a later release cannot take the ID of a user's rule."""
@@ -63,8 +63,8 @@ def custom_findings(
                 cluster=region.path,
                 object=identity,
                 field=violation.field,
-                message=violation.message,
-                severity=region.checks.of_chart(chart).rules.get(rule.id, rule.severity),
+                problem=violation.message,
+                severity=Severity(region.checks.of_chart(chart).rules.get(rule.id, rule.severity)),
                 chart=chart,
             )
             findings.append(finding)

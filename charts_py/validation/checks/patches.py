@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import Final
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId, qualified_kind
 from charts_py.contract.settings.additions import ANY_NAMESPACE, PATCHES, patch_keys
 from charts_py.validation.checks.rule import Rule, RuleSeverity
-from charts_py.validation.finding import Finding
 
 UNMATCHED: Final = "patch-without-object"
 PATCH_AMBIGUOUS: Final = "patch-matches-several"
@@ -37,9 +37,13 @@ def patch_findings(
         kind, _, name = key.partition("/")
         item = ObjectId(group="", kind=kind, namespace="", name=name)
         if not targets:
-            yield Finding(UNMATCHED, cluster, item, PATCHES, _unmatched_message(kind, objects))
+            yield Finding(
+                UNMATCHED, _unmatched_message(kind, objects), cluster=cluster, object=item, field=PATCHES
+            )
         elif len(targets) > 1 and not name.startswith(f"{ANY_NAMESPACE}/"):
-            yield Finding(PATCH_AMBIGUOUS, cluster, item, PATCHES, _ambiguous_message(targets))
+            yield Finding(
+                PATCH_AMBIGUOUS, _ambiguous_message(targets), cluster=cluster, object=item, field=PATCHES
+            )
 
 
 def _unmatched_message(kind: str, objects: Collection[ObjectId]) -> str:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.kinds import is_built_in
 from charts_py.validation.checks.registry import RULES_BY_ID
 from charts_py.validation.checks.rules.uniqueness import LENIENT_LIST
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas.check import RULE, is_about_type, is_about_unknown_fields
 
 REFUSAL_RULES: Final = frozenset(rule.id for rule in RULES_BY_ID.values() if rule.refused)

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from charts_py.contract.accessors import identify, text
 from charts_py.contract.external import ExternalObject
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD
@@ -19,7 +20,7 @@ from charts_py.validation.checks import patches, standbys, synced_objects, waive
 from charts_py.validation.checks.argocd_view import ArgoView, Files, index_directories
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.memo import Memo
-from charts_py.validation.checks.rule import Problem, Rule, RuleSeverity, rule
+from charts_py.validation.checks.rule import Problem, Rule, RuleSeverity, rule, to_finding
 from charts_py.validation.checks.rules import (
     api_server,
     argocd,
@@ -49,7 +50,6 @@ from charts_py.validation.checks.rules import (
     uniqueness,
     workloads,
 )
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas.check import RULE, RULE_MISSING
 
 
@@ -190,7 +190,9 @@ def run(
                 "apiVersion, kind and metadata.name must be non-empty strings, because they determine the "
                 "object's file name."
             )
-            findings.append(Finding(_UNIDENTIFIED, cluster, item, "metadata.name", message))
+            findings.append(
+                Finding(_UNIDENTIFIED, message, cluster=cluster, object=item, field="metadata.name")
+            )
     view = ClusterView(identified, external, kubernetes, memo, in_fleet=in_fleet)
     findings += _per_object_findings(cluster, view)
     if not synced_by_argocd:
@@ -250,7 +252,7 @@ def run_region(
 
 
 def _apply_rules(cluster: str, rules: Sequence[Rule], view: Any) -> Iterator[Finding]:
-    return (Finding(rule.id, cluster, *problem) for rule in rules for problem in rule.check(view))
+    return (to_finding(rule.id, cluster, problem) for rule in rules for problem in rule.check(view))
 
 
 def run_argocd(
@@ -298,4 +300,4 @@ def check_file_count(cluster: str, objects: int, files: Sequence[str]) -> list[F
         "object a unique name."
     )
     item = ObjectId(group="", kind="Cluster", namespace="", name=cluster)
-    return [Finding(_COUNT_MISMATCH, cluster, item, "", message)]
+    return [Finding(_COUNT_MISMATCH, message, cluster=cluster, object=item)]

@@ -8,10 +8,11 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any
 
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import ObjectId
 
 if TYPE_CHECKING:
-    from charts_py.contract.settings.checks import Checks, Level
+    from charts_py.contract.settings.checks import Checks
 
 Problem = tuple[ObjectId, str, str]
 """The object, the field and the error message."""
@@ -48,15 +49,15 @@ class Rule:
     refused: bool = False
     """Whether Argo CD or the API server refuses the object: an error in `validate`, a danger in `diff`."""
 
-    def level(self, checks: Checks) -> Level:
+    def level(self, checks: Checks) -> Severity:
         """Return the severity of a finding about a user's object."""
         if self.severity is RuleSeverity.ERROR:
-            return "error"
+            return Severity.ERROR
         if configured := checks.rules.get(self.id):
-            return configured
+            return Severity(configured)
         if self.severity in (RuleSeverity.STYLE, RuleSeverity.REFERENCE):
-            return checks.style
-        return "warning" if self.severity is RuleSeverity.ADVICE else "error"
+            return Severity(checks.style)
+        return Severity.WARNING if self.severity is RuleSeverity.ADVICE else Severity.ERROR
 
 
 def rule(
@@ -68,6 +69,11 @@ def rule(
         return Rule(rule_id, severity, " ".join((check.__doc__ or "").split()), check, per_object, refused)
 
     return decorate
+
+
+def to_finding(rule_id: str, cluster: str, problem: Problem) -> Finding:
+    identity, field, message = problem
+    return Finding(rule_id, message, cluster=cluster, object=identity, field=field)
 
 
 def suggest(name: str, available: Sequence[str]) -> str:

@@ -6,11 +6,11 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.settings.checks import CHECKS, Checks, Level
+from charts_py.contract.settings.checks import CHECKS, Checks
 from charts_py.validation.checks.registry import INVALID_SETTING, RULES_BY_ID
 from charts_py.validation.checks.rule import RuleSeverity, suggest
-from charts_py.validation.finding import Finding
 
 _ADVICE: Final = frozenset(rule.id for rule in RULES_BY_ID.values() if rule.severity is RuleSeverity.ADVICE)
 _CONFIGURABLE: Final = sorted(
@@ -19,7 +19,7 @@ _CONFIGURABLE: Final = sorted(
 """The rule IDs that `checks.rules` accepts."""
 
 
-def default_level(rule: str) -> Level:
+def default_level(rule: str) -> Severity:
     """Return the severity of a finding about a user's object if the fleet file does not set `checks`."""
     return _level(rule, Checks())
 
@@ -36,7 +36,7 @@ def assign_severity(
     return rated
 
 
-def _level(rule: str, checks: Checks) -> Level:
+def _level(rule: str, checks: Checks) -> Severity:
     return RULES_BY_ID[rule].level(checks)
 
 
@@ -59,4 +59,4 @@ def invalid_settings(cluster: str, checks: Checks) -> Iterator[Finding]:
                 "the rules."
             )
         item = ObjectId(group="", kind="Rule", namespace="", name=rule)
-        yield Finding(INVALID_SETTING, cluster, item, CHECKS, message)
+        yield Finding(INVALID_SETTING, message, cluster=cluster, object=item, field=CHECKS)

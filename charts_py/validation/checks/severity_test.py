@@ -1,11 +1,12 @@
 import pytest
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.settings.checks import ChartChecks, Checks
 from charts_py.validation.checks.cluster_view import ClusterView
+from charts_py.validation.checks.rule import to_finding
 from charts_py.validation.checks.rules.monitoring import monitor_port_missing
 from charts_py.validation.checks.severity import assign_severity, invalid_settings
 from charts_py.validation.checks.waivers import parse_object_id
-from charts_py.validation.finding import Finding
 
 WEB, API = (
     parse_object_id("Deployment.apps shop/web"),
@@ -32,7 +33,7 @@ WEB, API = (
     ],
 )
 def test_checks_apply_only_to_user_objects(rule: str, checks: Checks, severity: str) -> None:
-    findings = [Finding(rule, "lab/a", item, "", "") for item in (WEB, API)]
+    findings = [Finding(rule, "", cluster="lab/a", object=item) for item in (WEB, API)]
     assert [each.severity for each in assign_severity(findings, checks, {WEB})] == [severity, "error"]
 
 
@@ -62,7 +63,7 @@ def test_checks_of_a_chart_are_merged_over_those_of_the_region(chart: str, rule:
         "shop/redis": ChartChecks(style="ignore", rules={"image-latest": "warning"}),
     }
     checks = Checks(style="error", rules={"image-latest": "error"}, charts=charts)
-    (finding,) = assign_severity([Finding(rule, "lab/a", WEB, "", "", chart=chart)], checks, {WEB})
+    (finding,) = assign_severity([Finding(rule, "", cluster="lab/a", object=WEB, chart=chart)], checks, {WEB})
     assert finding.severity == severity
 
 
@@ -79,7 +80,7 @@ def test_unknown_rule_of_a_chart_is_an_error() -> None:
     ],
 )
 def test_refusal_and_advice_have_one_severity_for_all_objects(rule, checks, severity):
-    findings = [Finding(rule, "lab/a", item, "", "") for item in (WEB, API)]
+    findings = [Finding(rule, "", cluster="lab/a", object=item) for item in (WEB, API)]
     assert {each.severity for each in assign_severity(findings, checks, {WEB})} == {severity}
 
 
@@ -106,5 +107,5 @@ def test_gateway_without_its_metrics_port_is_an_error_unless_istio_injects_it(im
         ),
     ]
     problems = monitor_port_missing.check(ClusterView(objects, [], "1.36"))
-    findings = [Finding(monitor_port_missing.id, "lab/a", *problem) for problem in problems]
+    findings = [to_finding(monitor_port_missing.id, "lab/a", problem) for problem in problems]
     assert [each.severity for each in assign_severity(findings, Checks(), ())] == severities

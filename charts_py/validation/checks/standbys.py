@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from charts_py.contract import names
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region, archives_across_regions, local_archive
 from charts_py.validation.checks.rule import Rule, RuleSeverity
-from charts_py.validation.finding import Finding
 
 RULE: Final = Rule(
     "postgresql-standby-missing",
@@ -30,7 +30,11 @@ def findings(regions: Sequence[Region]) -> Iterator[Finding]:
             continue
         if region.postgresql and not region.postgresql.replica_of and region.name not in replicated:
             yield Finding(
-                RULE.id, region.path, _CLUSTER, "", _message(region), severity=RULE.level(region.checks)
+                RULE.id,
+                _message(region),
+                cluster=region.path,
+                object=_CLUSTER,
+                severity=RULE.level(region.checks),
             )
 
 

@@ -10,12 +10,12 @@ from charts_py.contract import labels
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.deletion_protection import holds_data
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.resources.argocd.layers import RegionLayer
 from charts_py.validation.checks.rule import Rule, RuleSeverity
-from charts_py.validation.finding import Finding
 
 HOOK_HOLDS_DATA: Final = "argo-hook-holds-data"
 NAMESPACE_NOT_DECLARED: Final = "argo-namespace-not-declared"
@@ -54,7 +54,13 @@ def findings(region: Region, objects: Mapping[str, Sequence[Manifest]]) -> Itera
         for manifest in manifests:
             if holds_data(manifest) and argo.is_recreated(None, manifest):
                 message = f"{_RECREATED} {_remedy(manifest)}"
-                yield Finding(HOOK_HOLDS_DATA, region.path, ObjectId.of(manifest), "metadata", message)
+                yield Finding(
+                    HOOK_HOLDS_DATA,
+                    message,
+                    cluster=region.path,
+                    object=ObjectId.of(manifest),
+                    field="metadata",
+                )
 
 
 def _remedy(manifest: Manifest) -> str:
@@ -77,9 +83,17 @@ def placement_findings(layers: Sequence[RegionLayer], argocd: ArgoCd) -> Iterato
     for layer in layers:
         for identity in layer.objects:
             if message := undeclared_message(layer, identity):
-                yield Finding(NAMESPACE_NOT_DECLARED, layer.region.path, identity, "metadata", message)
+                yield Finding(
+                    NAMESPACE_NOT_DECLARED,
+                    message,
+                    cluster=layer.region.path,
+                    object=identity,
+                    field="metadata",
+                )
             if message := _unread_message(layer, identity, argocd):
-                finding = Finding(APPLICATION_UNREAD, layer.region.path, identity, "metadata", message)
+                finding = Finding(
+                    APPLICATION_UNREAD, message, cluster=layer.region.path, object=identity, field="metadata"
+                )
                 yield replace(finding, severity=_UNREAD_RULE.level(layer.region.checks))
 
 

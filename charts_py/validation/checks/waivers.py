@@ -6,6 +6,7 @@ import datetime
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import ARGOCD
@@ -14,7 +15,6 @@ from charts_py.contract.settings.environment import Environment
 from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import EXPIRED, UNUSED, UNWAIVABLE, find_waiver
 from charts_py.validation.checks.rule import Rule, RuleSeverity, suggest
-from charts_py.validation.finding import Finding
 
 RULES: Final = (
     Rule(
@@ -139,7 +139,7 @@ def _unused_message(waiver: Waiver, subjects: Sequence[Subject]) -> str:
 
 
 def _finding(cluster: str, rule: str, waiver: Waiver, message: str) -> Finding:
-    return Finding(rule, cluster, parse_object_id(waiver.object), "waivers", message)
+    return Finding(rule, message, cluster=cluster, object=parse_object_id(waiver.object), field="waivers")
 
 
 def parse_object_id(text: str) -> ObjectId:

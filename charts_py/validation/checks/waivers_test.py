@@ -2,19 +2,19 @@ import datetime
 
 import pytest
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
 from charts_py.contract.settings.waiver import Waiver
 from charts_py.validation.checks.waivers import apply, expiry_warnings, parse_object_id, unwaived_findings
-from charts_py.validation.finding import Finding
 
 TODAY = datetime.date(2030, 1, 15)
 OBJECT = ObjectId(group="apps", kind="Deployment", namespace="novacron", name="novacron-api")
 
 
 def finding(rule: str = "image-latest", cluster: str = "test/one", item: ObjectId = OBJECT) -> Finding:
-    return Finding(rule=rule, cluster=cluster, object=item, field="spec", message="wrong")
+    return Finding(rule=rule, cluster=cluster, object=item, field="spec", problem="wrong")
 
 
 def waiver(rule: str = "image-latest", item: str = str(OBJECT), expires: str = "2030-01-15") -> Waiver:

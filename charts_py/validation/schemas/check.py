@@ -13,11 +13,11 @@ import jsonschema_rs
 from jsonschema_rs import ValidationErrorKind
 from msgspec.json import encode
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.kinds import is_built_in, is_sops_ciphertext, is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.fleet.crd_files import read_crds
 from charts_py.fleet.normalize import cluster_scoped_kinds
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas import catalog, list_keys, nulls
 from charts_py.validation.schemas.catalog import Catalog
 from charts_py.validation.schemas.kubernetes_constraints import (
@@ -57,12 +57,16 @@ class SchemaCheck:
         """
         objects = [(_kind(each["apiVersion"], each["kind"]), each, encode(each)) for each in manifests]
         installed, crd_errors = self._installed_schemas(manifest for _, manifest, _ in objects)
-        findings = [Finding(RULE, cluster, ObjectId.of(crd), "", reason) for crd, reason in crd_errors]
+        findings = [
+            Finding(RULE, reason, cluster=cluster, object=ObjectId.of(crd)) for crd, reason in crd_errors
+        ]
         for gvk, manifest, text in objects:
             validator = self._validator(gvk, catalog.minor_version(kubernetes), installed)
             if validator is None:
                 findings.append(
-                    Finding(RULE_MISSING, cluster, ObjectId.of(manifest), "", _no_schema_message(gvk))
+                    Finding(
+                        RULE_MISSING, _no_schema_message(gvk), cluster=cluster, object=ObjectId.of(manifest)
+                    )
                 )
                 continue
             key = text, id(validator)
@@ -71,9 +75,19 @@ class SchemaCheck:
             for field, message in self._problems[key]:
                 identity = ObjectId.of(manifest)
                 if message.startswith(list_keys.REPEATED_ENTRY):
-                    findings.append(Finding(RULE_FIELD, cluster, identity, field, message))
+                    findings.append(
+                        Finding(RULE_FIELD, message, cluster=cluster, object=identity, field=field)
+                    )
                 else:
-                    findings.append(Finding(RULE, cluster, identity, field, f"{message} (schema of {gvk})"))
+                    findings.append(
+                        Finding(
+                            RULE,
+                            f"{message} (schema of {gvk})",
+                            cluster=cluster,
+                            object=identity,
+                            field=field,
+                        )
+                    )
         return findings
 
     def drop_unset_nulls(

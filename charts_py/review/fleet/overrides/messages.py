@@ -6,12 +6,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.fleet.overrides.commits import Transition
 from charts_py.review.images import image_changes
-from charts_py.review.model import Report, Risk, Verdict, configuration
+from charts_py.review.model import Report, Verdict, configuration
 
 _MAX_LISTED: Final = 5
 _FIND_RUNNING: Final = (
@@ -34,19 +35,19 @@ class Impact:
     """What the region receives if it runs `earlier_commit`."""
 
 
-def override_risks(edited: Iterable[Transition], impacts: Mapping[str, Impact]) -> Iterator[Risk]:
+def override_risks(edited: Iterable[Transition], impacts: Mapping[str, Impact]) -> Iterator[Finding]:
     """Describe the overrides that are added, changed or removed, once for regions with the same outcome."""
     groups = group_by(edited, lambda each: _risk(each, impacts[each.directory]))
     for risk, group in groups.items():
-        yield replace(risk, consequence=f"in {_regions(group)}, {risk.consequence}")
+        yield replace(risk, problem=f"in {_regions(group)}, {risk.problem}")
 
 
-def _risk(transition: Transition, impact: Impact) -> Risk:
+def _risk(transition: Transition, impact: Impact) -> Finding:
     consequence = f"{transition.place.layer} {_outcome(transition)}"
     old_override = transition.old_pin.override
 
     if transition.is_estimate and not transition.stays:
-        return Risk(
+        return Finding(
             RiskRule.REGION_OVERRIDDEN,
             f"{consequence}. Its previous commit is missing from this repository, so this report compares "
             f"with {_short(transition.old_commit)} instead",
@@ -55,7 +56,7 @@ def _risk(transition: Transition, impact: Impact) -> Risk:
 
     if impact.remaining:
         consequence += f". It {remaining_clause(impact.remaining)}"
-        return Risk(RiskRule.REGION_OVERRIDDEN, consequence, REVERT_FIRST)
+        return Finding(RiskRule.REGION_OVERRIDDEN, consequence, REVERT_FIRST)
 
     if old_override and transition.new_pin.override:
         fix = f"make sure that it has synced {_short(old_override)}, with which this report compares"
@@ -72,15 +73,15 @@ def _risk(transition: Transition, impact: Impact) -> Risk:
         fix = _FIND_RUNNING
 
     if impact.if_behind:
-        worst_first = sorted(impact.if_behind, key=lambda verdict: -verdict.severity)
+        worst_first = sorted(impact.if_behind, key=lambda verdict: verdict.severity, reverse=True)
         received = join_truncated([_summary(verdict) for verdict in worst_first], _MAX_LISTED)
         consequence += (
             f". If it is one release behind, novacron diff {_short(impact.earlier_commit)} shows what it "
             f"receives: {received}"
         )
     may_be_dangerous = Report(verdicts=impact.if_behind).fails(Severity.DANGER)
-    severity = None if may_be_dangerous else Severity.NOTICE
-    return Risk(RiskRule.REGION_OVERRIDDEN, consequence, fix, reduced_severity=severity)
+    severity = Severity.DANGER if may_be_dangerous else Severity.NOTICE
+    return Finding(RiskRule.REGION_OVERRIDDEN, consequence, fix, severity=severity)
 
 
 def _summary(verdict: Verdict) -> str:
@@ -88,7 +89,7 @@ def _summary(verdict: Verdict) -> str:
     for old, new in image_changes(configuration(verdict.old), configuration(verdict.new)):
         if old and new:
             details.append(f"{old.reference} -> {new.reference}")
-    details += [f"danger {risk.rule.id}" for risk in verdict.risks if risk.severity is Severity.DANGER]
+    details += [f"danger {risk.rule}" for risk in verdict.risks if risk.severity is Severity.DANGER]
     return f"{verdict.object} ({', '.join(details)})"
 
 

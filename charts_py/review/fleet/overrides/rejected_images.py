@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.image_reference import Image
 from charts_py.contract.risks import RiskRule
 from charts_py.inputs.documents import is_manifest_file, parse_objects
@@ -15,7 +16,7 @@ from charts_py.resources.argocd.deployed import Deployed
 from charts_py.review.fleet.overrides.history import OverrideRecord, avoided_commits, read_overrides
 from charts_py.review.fleet.overrides.pins import RegionLayer
 from charts_py.review.images import find_images, image_changes, is_same_build
-from charts_py.review.model import Report, Risk, Verdict, configuration
+from charts_py.review.model import Report, Verdict, configuration
 
 UNCHECKED: Final = "could not check whether a region was rolled back from the new images"
 
@@ -90,12 +91,12 @@ def _new_images(verdict: Verdict) -> list[Image]:
     return list(dict.fromkeys(new for _, new in changes if new))
 
 
-def _risks(verdict: Verdict, rejected: Sequence[RejectedImage], deployed: Deployed) -> Iterator[Risk]:
+def _risks(verdict: Verdict, rejected: Sequence[RejectedImage], deployed: Deployed) -> Iterator[Finding]:
     layers = {RegionLayer.of(each).layer for each in map(deployed.directory_of, verdict.files) if each}
     for image in _new_images(verdict):
         for each in rejected:
             if each.matches(image) and not _is_another_team(layers, each.place, deployed):
-                yield Risk(
+                yield Finding(
                     RiskRule.IMAGE_ROLLED_BACK,
                     f"{each}, and this change deploys that image",
                     "revert or fix the release in the environment that you promote from, and promote again",

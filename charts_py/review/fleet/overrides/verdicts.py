@@ -11,11 +11,12 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TypeVar
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.risks import RiskRule
 from charts_py.review.fleet.overrides.commits import Transition
 from charts_py.review.fleet.overrides.messages import kept_detail
-from charts_py.review.model import Effect, Risk, Verdict
+from charts_py.review.model import Effect, Verdict
 
 _Key = TypeVar("_Key")
 
@@ -65,11 +66,11 @@ def _as_kept(verdict: Verdict, detail: str) -> Verdict:
     return replace(verdict, effect=Effect.NOT_APPLIED, detail=detail, risks=risks, kept_by_override=True)
 
 
-def _risks_after_override(verdict: Verdict) -> Iterator[Risk]:
+def _risks_after_override(verdict: Verdict) -> Iterator[Finding]:
     """Yield the risks of a kept change at their full severity, so that its author has to resolve them."""
     risks = list(verdict.risks)
     if verdict.effect is Effect.REFUSED:
         # "Not applied" replaces this effect, so only a risk can still report the refusal.
-        risks.insert(0, Risk(RiskRule.OBJECT_REFUSED, "the API server refuses the update", verdict.detail))
+        risks.insert(0, Finding(RiskRule.OBJECT_REFUSED, "the API server refuses the update", verdict.detail))
     for risk in risks:
-        yield replace(risk, consequence=f"after the override is removed, {risk.consequence}")
+        yield replace(risk, problem=f"after the override is removed, {risk.problem}")

@@ -8,9 +8,9 @@ from functools import cache, cached_property
 
 from charts_py.contract import names
 from charts_py.contract.accessors import text
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import path_in_region
-from charts_py.contract.risks import Severity
 from charts_py.generated_files.argocd_files import instance_of
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile
@@ -18,7 +18,7 @@ from charts_py.resources.argocd.projects import Grants
 from charts_py.review.fleet.overrides.pins import find_pins
 from charts_py.review.fleet.teams.projects import Boundary, project_risks
 from charts_py.review.fleet.teams.routes import cluster_routes, routes_of, shared_route_risks
-from charts_py.review.model import ManifestLookup, ObjectReview, Risk
+from charts_py.review.model import ManifestLookup, ObjectReview
 from charts_py.review.rules.applications import entered_namespaces
 
 
@@ -32,7 +32,7 @@ class TeamBoundaries:
         self._cluster_routes = cache(cluster_routes)
         self._objects_in = cache(self._read_identities)
 
-    def of_project(self, review: ObjectReview, path: str) -> tuple[Risk, ...]:
+    def of_project(self, review: ObjectReview, path: str) -> tuple[Finding, ...]:
         name = review.object.name
         teams = self._team_projects.get(instance_of(path), {})
         if name not in teams:
@@ -52,7 +52,7 @@ class TeamBoundaries:
         risks = (*entered_namespaces(review, teams), *project_risks(review, boundary))
         return _as_warnings(risks) if name in self._merely_overridden_projects else risks
 
-    def of_route(self, review: ObjectReview, path: str) -> tuple[Risk, ...]:
+    def of_route(self, review: ObjectReview, path: str) -> tuple[Finding, ...]:
         directory = self._after.directory_of(path)
         if directory is None or not names.is_chart_layer(path_in_region(directory)):
             return ()
@@ -113,6 +113,6 @@ class TeamBoundaries:
         return overridden - edited
 
 
-def _as_warnings(risks: Iterable[Risk]) -> tuple[Risk, ...]:
+def _as_warnings(risks: Iterable[Finding]) -> tuple[Finding, ...]:
     """An override only selects a commit that was reviewed and merged, and it must not wait for a waiver."""
-    return tuple(replace(risk, reduced_severity=Severity.WARNING) for risk in risks)
+    return tuple(replace(risk, severity=Severity.WARNING) for risk in risks)

@@ -10,11 +10,12 @@ from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mappings, text
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.resources.argocd.projects import Grants, is_pattern
-from charts_py.review.model import ObjectReview, Risk
+from charts_py.review.model import ObjectReview
 
 _MAX_LISTED: Final = 5
 
@@ -55,21 +56,23 @@ class Boundary:
         return namespace in self.other_teams_namespaces and namespace not in self.granted.namespace_names
 
 
-def project_risks(review: ObjectReview, boundary: Boundary) -> Iterator[Risk]:
+def project_risks(review: ObjectReview, boundary: Boundary) -> Iterator[Finding]:
     yield from _namespace_risks(review, boundary)
     yield from _cluster_scope_risks(review, boundary)
 
 
-def _namespace_risks(review: ObjectReview, boundary: Boundary) -> Iterator[Risk]:
+def _namespace_risks(review: ObjectReview, boundary: Boundary) -> Iterator[Finding]:
     allowed = _namespaces(review.old) | boundary.granted.namespace_names
     for namespace in sorted(_namespaces(review.new) - allowed):
         if any(fnmatchcase(namespace, pattern) for pattern in allowed):
             continue
         if is_pattern(namespace):
             consequence = f"the team gains every namespace that matches {namespace}"
-            yield Risk(RiskRule.MORE_RIGHTS, consequence, "run novacron synth to regenerate the AppProject")
+            yield Finding(
+                RiskRule.MORE_RIGHTS, consequence, "run novacron synth to regenerate the AppProject"
+            )
         elif owner := boundary.reserved_for(namespace):
-            yield Risk(
+            yield Finding(
                 RiskRule.MORE_RIGHTS,
                 f"the team gains the namespace {namespace} of {owner}, so it can overwrite objects there, "
                 "and its pods can read the Secrets there",
@@ -81,7 +84,7 @@ def _namespaces(project: Manifest | None) -> set[str]:
     return {text(entry, "namespace") for entry in mappings(project, "spec", "destinations")}
 
 
-def _cluster_scope_risks(review: ObjectReview, boundary: Boundary) -> Iterator[Risk]:
+def _cluster_scope_risks(review: ObjectReview, boundary: Boundary) -> Iterator[Finding]:
     allowed = _cluster_objects(review.old, boundary.granted)
     allowed_kinds = set(map(qualified_kind, allowed))
 
@@ -101,11 +104,11 @@ def _cluster_scope_risks(review: ObjectReview, boundary: Boundary) -> Iterator[R
     if dangerous:
         listed = join_truncated(dangerous, _MAX_LISTED)
         consequence = f"the team gains cluster-scoped objects, which can affect other teams: {listed}"
-        yield Risk(RiskRule.MORE_RIGHTS, consequence, fix)
+        yield Finding(RiskRule.MORE_RIGHTS, consequence, fix)
     if further:
         listed = join_truncated(further, _MAX_LISTED)
         consequence = f"the team gains more objects of its cluster-scoped kinds: {listed}"
-        yield Risk(RiskRule.MORE_RIGHTS, consequence, fix, reduced_severity=Severity.WARNING)
+        yield Finding(RiskRule.MORE_RIGHTS, consequence, fix, severity=Severity.WARNING)
 
 
 def _cluster_objects(project: Manifest | None, grants: Grants) -> set[ObjectId]:

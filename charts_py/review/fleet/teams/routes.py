@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from typing import Final
 
 from charts_py.contract.accessors import mappings, string_set, text, value_at
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
-from charts_py.review.model import Risk
 from charts_py.review.region_objects import RegionObjects
 from charts_py.review.rules.hosts import INGRESS, VIRTUAL_SERVICE
 
@@ -118,12 +118,12 @@ def cluster_routes(objects: RegionObjects) -> dict[ObjectId, set[Route]]:
     return routes
 
 
-def shared_route_risks(added: Collection[Route], others: Mapping[ObjectId, set[Route]]) -> Iterator[Risk]:
+def shared_route_risks(added: Collection[Route], others: Mapping[ObjectId, set[Route]]) -> Iterator[Finding]:
     """Yield a risk for each object of another Application that serves one of the `added` routes."""
     for identity, routes in others.items():
         shared = {route.host + route.path for route in added if any(map(route.overlaps, routes))}
         if shared:
-            yield Risk(
+            yield Finding(
                 RiskRule.ROUTE_SHARED,
                 f"{identity} of another Application also serves "
                 f"{join_truncated(sorted(shared), _MAX_LISTED)}, so requests can reach the wrong team",

@@ -1,0 +1,149 @@
+"""The one record of everything that NovaCron reports about manifests and their sources.
+
+Validation rules, risk rules and the readers of files all return a `Finding`. `problem` and `fix` are for
+people, so only printers read them. Code that rates, matches or locates a finding reads the other fields. If
+it needs a fact that only the text has, the rule must state that fact in a field.
+"""
+
+from __future__ import annotations
+
+import builtins
+import dataclasses
+import re
+from collections.abc import Sequence
+from dataclasses import KW_ONLY, dataclass, replace
+from enum import StrEnum
+from typing import Final
+
+from charts_py.contract.manifest import ObjectId
+
+
+class Severity(StrEnum):
+    """How much attention a finding needs, in ascending order. Only a change can be a danger."""
+
+    IGNORE = "ignore"
+    NOTICE = "notice"
+    WARNING = "warning"
+    DANGER = "danger"
+    ERROR = "error"
+
+    def __lt__(self, other: str) -> bool:
+        return _RANKS[self] < _RANKS[other]
+
+    def __le__(self, other: str) -> bool:
+        return _RANKS[self] <= _RANKS[other]
+
+    def __gt__(self, other: str) -> bool:
+        return _RANKS[self] > _RANKS[other]
+
+    def __ge__(self, other: str) -> bool:
+        return _RANKS[self] >= _RANKS[other]
+
+
+_RANKS: Final[dict[str, int]] = {severity: rank for rank, severity in enumerate(Severity)}
+
+NO_OBJECT: Final = ObjectId(group="", kind="", namespace="", name="")
+"""The subject of a finding about a file or a whole change, and of a risk, whose verdict names the object."""
+
+
+@dataclass(frozen=True, kw_only=True, order=True)
+class Cause:
+    """The location in the fleet's source files that determines the value that a finding is about."""
+
+    file: str
+    line: int
+    """Starts at 1, as does `column`."""
+    column: int
+    path: str = dataclasses.field(compare=False)
+    """The path of the value, in the notation of fleet file errors: `regions[0].api.minReplicas`.
+
+    In a user's manifest, this is the field, or empty for the whole object. It is excluded from comparison,
+    because a value that regions share through a YAML anchor has several paths but one location.
+    """
+
+    callers: tuple[str, ...] = ()
+    """For a line in a shared construct, the `FILE:LINE` of each call that led to it, innermost first."""
+
+    @property
+    def patch(self) -> str:
+        """The key of the fleet patch that contains the location, or an empty string."""
+        match = re.match(r'(?:defaults|regions\[\d+\])\.patches\["(.+?)"\]', self.path)
+        return match[1] if match else ""
+
+    def __str__(self) -> str:
+        location = f"{self.file}:{self.line}:{self.column}: {self.path}".removesuffix(": ")
+        return location + called_from(self.callers)
+
+
+def cause_at(file: str, mark: tuple[int, int], path: str) -> Cause:
+    return Cause(file=file, line=mark[0], column=mark[1], path=path)
+
+
+def called_from(callers: Sequence[str]) -> str:
+    """Return the suffix that names the callers in a message, or an empty string if there are none."""
+    return f" (called from {', from '.join(callers)})" if callers else ""
+
+
+@dataclass(frozen=True)
+class Finding:
+    """One violation of a validation rule by one object."""
+
+    rule: str
+    """The rule ID, as listed by `novacron rules` or passed to `RegionApp.add_rule`."""
+
+    problem: str
+    """What is wrong, or what happens."""
+
+    fix: str = ""
+    """What to do about it, unless `problem` says so."""
+
+    _: KW_ONLY
+
+    severity: Severity = Severity.ERROR
+    """A string: `error` or `warning`. Only an error blocks `novacron synth`."""
+
+    cause: Cause | None = None
+    """The file and line to change. Only `novacron synth` sets it."""
+
+    cluster: str = ""
+    """`ENVIRONMENT/REGION`, or `argocd` for an Argo CD object."""
+
+    object: ObjectId = NO_OBJECT
+
+    field: str = ""
+    """A dotted path such as `spec.template.spec.containers[0].ports[1]`, or empty for the whole object."""
+
+    chart: str = dataclasses.field(default="", compare=False)
+    """The ID of the user's chart that has the object, or the construct path of its `cdk8s.Helm`."""
+
+    target: ObjectId | None = None
+    """The other object that the finding is about, such as the one that a reference names."""
+
+    missing: str = ""
+    """The key, port or name that is not found. It is empty if `target` itself does not exist."""
+
+    candidates: tuple[str, ...] = ()
+    """The keys, ports or names that exist instead."""
+
+    fleet_advice: str = ""
+    """The continuation of `fix` that applies only in a fleet repository."""
+
+    def __post_init__(self) -> None:
+        # A risk has its rule's severity, unless the finding states a lower one.
+        highest = getattr(self.rule, "severity", Severity.ERROR)
+        if self.severity is not highest:
+            builtins.object.__setattr__(self, "severity", min(Severity(self.severity), highest))
+
+    @property
+    def message(self) -> str:
+        """The problem and how to fix it."""
+        return f"{self.problem}. {self.fix[0].upper()}{self.fix[1:]}." if self.fix else self.problem
+
+    def waived(self, expires: str, reason: str) -> Finding:
+        return replace(self, severity=Severity.NOTICE, fix=f"accepted until {expires}: {reason}")
+
+    def __lt__(self, other: Finding) -> bool:
+        return self._order() < other._order()
+
+    def _order(self) -> tuple[str, str, ObjectId, str, str, str]:
+        return self.rule, self.cluster, self.object, self.field, self.message, str(self.cause)
