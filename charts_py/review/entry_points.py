@@ -43,7 +43,10 @@ _INTERNAL_VALUES: Final = {
 """The annotation values that keep a load balancer off the internet. The first annotation present decides."""
 _PUBLIC_VALUE: Final = "internet-facing"
 """AWS creates an internal load balancer without this value. Other providers default to a public one."""
-_CLASS_KEYS: Final = ("ingressClassName", "className", "gatewayClassName", "kubernetes.io/ingress.class")
+_CLASS_KEYS: Final = (
+    *("ingressClassName", "className", "gatewayClassName", "loadBalancerClass"),
+    "kubernetes.io/ingress.class",
+)
 _INTERNAL_CLASS: Final = re.compile(r"internal|private|rilb|^tailscale$")
 _INTERNAL_GATEWAY: Final = re.compile(r"(^|[-.])(internal|private)($|[-.])")
 FUNNEL: Final = "tailscale.com/funnel"
@@ -62,7 +65,6 @@ _RELEVANT_KEYS: Final = frozenset(
         "serviceType",
         "enabled",
         "externalIPs",
-        "loadBalancerClass",
         "parentRefs",
         FUNNEL,
         *_INTERNAL_VALUES,
@@ -85,7 +87,7 @@ class EntryPoint:
     is_internal: bool | None = None
     """None if the provider's default applies."""
     has_internal_class: bool = False
-    """Whether its ingress class, its gateway class or all of its Gateways are internal."""
+    """Whether its ingress, gateway or load balancer class, or all of its Gateways, are internal."""
     has_funnel: bool = False
     load_balancer_class: str = ""
     needs_aws_class: bool = False

@@ -449,7 +449,12 @@ def test_wildcard_role_is_a_danger_unless_it_covers_only_ordinary_custom_resourc
 
 
 def test_secret_values_are_hidden(repository):
-    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}, "stringData": {"a": "hunter2"}}
+    secret = {
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {"name": "s"},
+        "stringData": {"pw": "hunter2"},
+    }
     report = repository.diff(SHOP, {"out/secret.yaml": secret})
     assert dangers(report) == {"secret-in-git"}
     assert "hunter2" not in json.dumps(report)

@@ -12,7 +12,6 @@ from typing import Final
 from charts_py.argocd_repository.step5_objects.placement import PlacedManifest
 from charts_py.contract.finding import Finding
 from charts_py.contract.settings.checks import Level
-from charts_py.inputs.credential_patterns import is_credential
 from charts_py.validation.checks.refusals import is_about_port_number, is_refusal
 from charts_py.validation.checks.rules import credentials
 
@@ -36,9 +35,7 @@ def secret_level(field: str, placed: PlacedManifest, source_files: Iterable[byte
         # A chart can generate a value or compose it from settings, and then it is not in Git.
         sources = b"\n".join(source_files)
         values = {key: value for key, value in values.items() if _occurs_in(value, sources)}
-    if any(is_credential(key, value) for key, value in values.items()):
-        return "error"
-    return "warning" if values else "ignore"
+    return credentials.level_of_values(values.items())
 
 
 def _occurs_in(value: str, sources: bytes) -> bool:

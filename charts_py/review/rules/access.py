@@ -298,7 +298,7 @@ def api_tokens_follow_an_empty_entry(review: ObjectReview) -> Iterator[Finding]:
         )
 
 
-def _plain_values(secret: Manifest | None) -> set[str]:
+def _plain_values(secret: Manifest | None) -> set[tuple[str, str]]:
     # Imported here, because most changes have no Secret.
     from charts_py.validation.checks.rules.credentials import plain_values
 
@@ -308,13 +308,22 @@ def _plain_values(secret: Manifest | None) -> set[str]:
         for key, value in plain_values({**(secret or {}), "type": ""}, field).items():
             written = value_at(secret, field, key)
             if not is_encrypted(written) and written != RANDOM:
-                values.add(value.replace(PREVIOUS, RANDOM))
+                values.add((key, value.replace(PREVIOUS, RANDOM)))
     return values
 
 
 @on_apply
 def plaintext_secret_committed(review: ObjectReview) -> Iterator[Finding]:
-    if review.is_a("Secret") and _plain_values(review.new) - _plain_values(review.old):
-        consequence = "everyone who can read the repository or its history can read its values"
-        fix = "provide the values with External Secrets or Sealed Secrets, and then rotate them"
-        yield Finding(RiskRule.SECRET_IN_GIT, consequence, fix)
+    if not review.is_a("Secret"):
+        return
+    from charts_py.validation.checks.rules.credentials import level_of_values
+
+    old_values = {value for _, value in _plain_values(review.old)}
+    level = level_of_values(entry for entry in _plain_values(review.new) if entry[1] not in old_values)
+    if level != "ignore":
+        yield Finding(
+            RiskRule.SECRET_IN_GIT,
+            "everyone who can read the repository or its history can read its values",
+            "provide the values with External Secrets or Sealed Secrets, and then rotate them",
+            severity=Severity.DANGER if level == "error" else Severity.WARNING,
+        )

@@ -32,6 +32,18 @@ def test_repository_secret_is_a_danger_only_with_a_credential(values, is_danger)
     assert ("danger secret-in-git" in ratings([], [secret])) is is_danger
 
 
+def test_secret_with_a_script_and_placeholders_is_a_warning():
+    script = "#!/bin/sh\nPASSWORD=<path:kv/data/shop#password>\nexec migrate\n"
+    secret = manifest("Secret", "migrate", {"stringData": {"run.sh": script}})
+    assert ratings([], [secret]) == {"warning secret-in-git"}
+
+
+@pytest.mark.parametrize(("name", "severity"), [("tailscale", "warning"), ("example.com/edge", "danger")])
+def test_load_balancer_of_a_private_class_is_a_warning(name, severity):
+    service = manifest("Service", "web", {"spec": {"type": "LoadBalancer", "loadBalancerClass": name}})
+    assert ratings([], [service]) == {f"{severity} service-exposed"}
+
+
 @pytest.mark.parametrize(("kind", "count"), [("Job.batch", 1), ("ServiceAccount", 0)])
 def test_only_a_delete_hook_that_runs_is_a_danger(kind, count):
     hook = manifest(kind, "cleanup", annotations={"helm.sh/hook": "post-delete"})
