@@ -8,6 +8,7 @@ from functools import lru_cache
 from typing import Final
 
 _ALTERNATIVES: Final = re.compile(r"(?<!\\)\{([^{}]*)\}")
+_TERM: Final = re.compile(r"\*\*|\[[^]]+\]|.", re.DOTALL)
 _MAX_PATTERNS: Final = 1000
 """Each pair of braces multiplies the patterns, so a short text could otherwise exhaust the memory."""
 
@@ -38,6 +39,21 @@ def matches_recursively(pattern: str, path: str) -> bool:
     """Match like `valueFiles`: `*` matches within one segment, and `**` any number of segments."""
     segments = path.split("/")
     return any(_matches_segments(alternative, segments) for alternative in _alternatives(pattern))
+
+
+@lru_cache(maxsize=1024)
+def matches_url(pattern: str, url: str) -> bool:
+    """Match like `sourceRepos`: `*` matches within one segment, and `**` also across segments."""
+    positions = {0}  # The numbers of characters that the pattern can have matched so far.
+    for term in _TERM.findall(_in_python_syntax(pattern)):
+        if term in ("*", "**"):
+            for position in range(min(positions, default=len(url)), len(url)):
+                if position in positions and (term == "**" or url[position] != "/"):
+                    positions.add(position + 1)
+        else:
+            positions.discard(len(url))
+            positions = {position + 1 for position in positions if fnmatchcase(url[position], term)}
+    return len(url) in positions
 
 
 def _matches_segments(pattern: str, segments: list[str]) -> bool:

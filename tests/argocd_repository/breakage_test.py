@@ -174,6 +174,9 @@ def project(**spec):
         ({"sourceRepos": ["https://example.com/other"]}, True),
         ({"namespaceResourceBlacklist": [{"group": "apps", "kind": "*"}]}, True),
         ({"sourceRepos": ["https://example.com/Team/config"]}, False),
+        ({"sourceRepos": ["https://**", "!https://example.com/**"]}, True),
+        ({"destinations": [{"server": "*", "namespace": "!shop"}]}, True),
+        ({"destinations": [{"server": "*", "namespace": "!kube-system"}]}, False),
         ({}, False),
     ],
 )
@@ -186,10 +189,35 @@ def test_project_that_stops_allowing_an_application_is_a_danger(repository, spec
 
 
 def test_new_object_that_its_project_forbids_is_the_cause(repository):
-    repository.write({"out/project.yaml": project(clusterResourceWhitelist=[])})
+    destinations = [{"server": "*", "namespace": "!kube-system"}]
+    repository.write({"out/project.yaml": project(clusterResourceWhitelist=[], destinations=destinations)})
     assert risks(compare(repository, [web()], [web(), crd()])) == {
         "danger object-refused CustomResourceDefinition"
     }
+
+
+def test_refusal_that_a_global_project_may_prevent_is_a_warning(repository):
+    data = {"globalProjects": "- projectName: common\n"}
+    config = manifest("ConfigMap", "argocd-cm", {"data": data}, "argocd")
+    repository.write({"out/project.yaml": project(clusterResourceWhitelist=[]), "out/config.yaml": config})
+    assert risks(compare(repository, [web()], [web(), crd()])) == {
+        "warning finding-introduced CustomResourceDefinition"
+    }
+
+
+@pytest.mark.parametrize(
+    ("defined", "old", "is_reported"),
+    [([project()], "default", True), ([], "default", False), ([project()], "taem", False)],
+)
+def test_undefined_project_is_a_warning_if_git_defines_others(repository, defined, old, is_reported):
+    def member(project_name, name):
+        result = application(f"out/{name}", name=name)
+        result["spec"]["project"] = project_name
+        return result
+
+    before = {"out/app.yaml": [*defined, member(old, "shop")], "out/shop/web.yaml": web()}
+    report = repository.diff(before, {"out/blog.yaml": member("taem", "blog"), "out/blog/a.yaml": volume()})
+    assert list(risks(report)) == ["warning finding-introduced Application"] * is_reported
 
 
 @pytest.mark.parametrize(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Hashable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Final
 
 from charts_py.application_sets.generators import MAIN_BRANCHES
@@ -17,6 +18,7 @@ from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.review.breakage.rating import finding_risk, most_severe
 from charts_py.review.model import APPLICATIONS, PROJECT, Effect, ObjectReview
 from charts_py.validation.checks.refusals import REFUSAL_RULES
+from charts_py.validation.checks.rules.argocd import project_missing
 
 _Key = tuple[str, ObjectId]
 """A cluster and an object in it."""
@@ -40,6 +42,8 @@ def project_risks(
             continue  # The cause is outside the compared directory.
         rule = RiskRule.OBJECT_REFUSED if _is_proven(result, culprit) else RiskRule.FINDING_INTRODUCED
         risk = finding_risk(rule, result.finding, culprit.object, subject="Argo CD refuses to sync")
+        if result.doubt:
+            risk = replace(risk, problem=f"{risk.problem}, but {result.doubt}")
         risks.setdefault((culprit.cluster, culprit.object), []).append(risk)
 
     for key, review in changed.items():
@@ -58,7 +62,12 @@ def _new_findings(
 
     old_results = check_applications(placement, before, [*placement.objects[before], *untouched])
     known = set(map(_identity, old_results))
+    # A project that was in use exists outside Git, or `_deleted_project_risks` reports its removal.
+    old_projects = {text(application.manifest, "spec", "project") for application in before.applications}
     for result in results:
+        project = text(result.application.manifest, "spec", "project")
+        if result.finding.rule == project_missing.id and project in old_projects:
+            continue
         names = str(result.finding.object), result.placed.path
         waiver = find_waiver(after.contents.settings.waivers, result.finding.rule, *names, today=utc_today())
         if _identity(result) not in known and waiver is None:
@@ -66,6 +75,8 @@ def _new_findings(
 
 
 def _is_proven(result: ApplicationFinding, culprit: ObjectReview) -> bool:
+    if result.doubt or result.finding.rule == project_missing.id:
+        return False
     if result.finding.rule in REFUSAL_RULES:
         return True
 

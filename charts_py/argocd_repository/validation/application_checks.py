@@ -5,7 +5,6 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Iterator, Sequence
-from fnmatch import fnmatchcase
 from functools import cached_property
 from typing import Final, NamedTuple
 
@@ -16,7 +15,7 @@ from charts_py.argocd_repository.step3_applications.applications import (
     DiscoveredApplication,
 )
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
-from charts_py.contract.accessors import mapping, mappings, text, texts, walk
+from charts_py.contract.accessors import mapping, text
 from charts_py.contract.argocd.objects import sync_phases
 from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
@@ -24,16 +23,22 @@ from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.text_encoding import decode
 from charts_py.review.breakage.substitutions import has_substitution
+from charts_py.validation.argocd_project import allows_application_namespace
 from charts_py.validation.checks import argocd_view, registry
-from charts_py.validation.checks.rule import Rule, to_finding
+from charts_py.validation.checks.rule import to_finding
 from charts_py.validation.checks.rules import argocd
 
 _RULES: Final = (
-    *(argocd.destination_ambiguous, argocd.source_not_allowed),
+    *(argocd.destination_ambiguous, argocd.project_missing, argocd.source_not_allowed),
     *(argocd.destination_not_allowed, argocd.kind_not_allowed),
 )
 """The rules for Argo CD objects that do not enforce conventions of NovaCron's own Applications."""
-
+_EXTENDING_SECRETS: Final = {
+    argocd.source_not_allowed.id: "repo",
+    argocd.destination_not_allowed.id: "cluster",
+    argocd.kind_not_allowed.id: "",
+}
+"""The rules that a global project affects, with the type of Secret that can also extend a project."""
 
 _DEFAULT_PERMISSIONS: Final = {
     "sourceRepos": ["*"],
@@ -50,15 +55,22 @@ class ApplicationFinding(NamedTuple):
     application: DiscoveredApplication
     project: ObjectId | None = None
     """The Application's AppProject, if the repository defines it."""
+    doubt: str = ""
+    """What Argo CD may know that makes the finding void. With a doubt, the finding is only a warning."""
 
 
 class _View(argocd_view.ArgoView):
-    """One Application with its AppProject and its objects."""
+    """One Application with its objects, and the AppProjects that it may mean."""
 
     def __init__(
-        self, application: DiscoveredApplication, project: Manifest | None, objects: Sequence[PlacedManifest]
+        self,
+        application: DiscoveredApplication,
+        projects: Sequence[Manifest],
+        objects: Sequence[PlacedManifest],
     ) -> None:
-        super().__init__({"": [project]} if project else {}, {})
+        # Argo CD creates the default project. If Git has no project at all, they are managed elsewhere.
+        foreign = ["default" if projects else text(application.manifest, "spec", "project")]
+        super().__init__({"": list(map(_with_defaults, projects))}, {}, foreign_projects=foreign)
         self._placed = objects
         entry = argocd_view.Application(
             owner=application.owner,
@@ -110,13 +122,12 @@ class _InstanceChecker:
         self, application: DiscoveredApplication, objects: Sequence[PlacedManifest]
     ) -> Iterator[ApplicationFinding]:
         project = self._project_of(application)
-        view = _View(application, _lenient_project(project, application), objects)
+        candidates = [project] if project else [namesakes[0] for namesakes in self._projects.values()]
+        view = _View(application, [candidate.manifest for candidate in candidates], objects)
 
         findings = []
         for rule in _RULES:
-            for problem in rule.check(view):
-                if rule is argocd.destination_ambiguous or not self._may_be_extended(application, rule):
-                    findings.append(to_finding(rule.id, self._instance, problem))
+            findings += [to_finding(rule.id, self._instance, problem) for problem in rule.check(view)]
         for rule_id, field, message in _problems(application, self._revision, project):
             findings.append(
                 Finding(rule_id, message, cluster=self._instance, object=application.owner, field=field)
@@ -127,7 +138,9 @@ class _InstanceChecker:
                 placed = self._placed(application.definition)
                 if project is not None and finding.object == project.identity:
                     placed = project
-                yield ApplicationFinding(finding, placed, application, project.identity if project else None)
+                project_id = project.identity if project else None
+                doubt = self._doubt(application, finding.rule)
+                yield ApplicationFinding(finding, placed, application, project_id, doubt)
 
     def repeated_names(self, applications: Sequence[DiscoveredApplication]) -> Iterator[ApplicationFinding]:
         for first, *others in group_by(applications, lambda each: (each.definition, each.name)).values():
@@ -166,17 +179,19 @@ class _InstanceChecker:
             document=definition.document,
         )
 
-    def _may_be_extended(self, application: DiscoveredApplication, rule: Rule) -> bool:
-        """Return whether a global project, or a repository or cluster Secret, may grant the permission."""
+    def _doubt(self, application: DiscoveredApplication, rule_id: str) -> str:
+        """Return the global project, or the repository or cluster Secret, that may grant the permission."""
+        if rule_id not in _EXTENDING_SECRETS:
+            return ""
         name = re.escape(text(application.manifest, "spec", "project"))
-        secret_type = {argocd.source_not_allowed: "repo", argocd.destination_not_allowed: "cluster"}.get(rule)
+        secret_type = _EXTENDING_SECRETS[rule_id]
         for document in self._project_extensions:
             if re.search(r"^ *globalProjects:", document, re.MULTILINE):
-                return True
+                return "a global project was not evaluated, and may allow it"
             has_type = secret_type and re.search(rf"secret-type\W+{secret_type}", document)
             if has_type and re.search(rf"\bproject\W+{name}(?![\w-])", document):
-                return True
-        return False
+                return "a Secret of this project was not evaluated, and may allow it"
+        return ""
 
     @cached_property
     def _project_extensions(self) -> list[str]:
@@ -199,9 +214,7 @@ def _problems(
     # An AppProject is always in the namespace of Argo CD, where every Application is allowed.
     if not namespace or project is None or project.identity.namespace in ("", namespace):
         return
-    patterns = texts(project.manifest, "spec", "sourceNamespaces")
-    is_regex = any(pattern.startswith("/") for pattern in patterns)
-    if not is_regex and not any(fnmatchcase(namespace, pattern) for pattern in patterns):
+    if not allows_application_namespace(mapping(project.manifest, "spec"), namespace):
         message = (
             f"project {name} does not allow Applications in the namespace {namespace}, so Argo CD does not "
             "sync it. Add the namespace to the project's sourceNamespaces."
@@ -209,38 +222,10 @@ def _problems(
         yield registry.APPLICATION_NAMESPACE, "metadata.namespace", message
 
 
-def _has_complex_patterns(project: Manifest) -> bool:
-    """Return whether a project uses negation or alternatives, which the rules do not evaluate."""
-    patterns = walk(project, "spec.sourceRepos[] spec.destinations[].name|namespace|server")
-    return any(isinstance(pattern, str) and ("!" in pattern or "{" in pattern) for _, pattern in patterns)
-
-
-def _lenient_project(project: PlacedManifest | None, application: DiscoveredApplication) -> Manifest | None:
-    """Widen a project for what only Argo CD knows: the name that belongs to a server, and equivalent URLs."""
-    if project is None or _has_complex_patterns(project.manifest):
-        return None
-
-    spec = dict(mapping(project.manifest, "spec"))
-    if project.identity.name == "default":
-        spec = {**_DEFAULT_PERMISSIONS, **spec}
-    spec["destinations"] = [{"name": "*", "server": "*", **entry} for entry in mappings(spec, "destinations")]
-
-    patterns = texts(spec, "sourceRepos")
-    equivalent = []
-    for source in application.sources:
-        url = text(source, "repoURL")
-        if url not in patterns and any(fnmatchcase(_normalized(url), _normalized(each)) for each in patterns):
-            equivalent.append(url)
-    spec["sourceRepos"] = [*patterns, *equivalent]
-    return {**project.manifest, "spec": spec}
-
-
-def _normalized(url: str) -> str:
-    """Follow `NormalizeGitURL` of Argo CD."""
-    url = url.strip().lower().removesuffix(".git")
-    if "@" in url and "://" not in url:
-        url = url.replace(":", "/", 1)
-    return url.removeprefix("ssh://")
+def _with_defaults(project: Manifest) -> Manifest:
+    if text(project, "metadata", "name") != "default":
+        return project
+    return {**project, "spec": {**_DEFAULT_PERMISSIONS, **mapping(project, "spec")}}
 
 
 def _spec_field(application: DiscoveredApplication) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Final
 
 from charts_py.argocd_repository.step5_objects.causes import locate
@@ -35,7 +36,11 @@ def object_diagnostics(
         yield from checker.check_cluster(cluster, members)
 
     for result in application_checks.check_applications(placement, placement.revisions[-1], objects):
-        yield checker.diagnostic(result.finding, result.placed)
+        diagnostic = checker.diagnostic(result.finding, result.placed)
+        if result.doubt:
+            message = f"{diagnostic.message} However, {result.doubt}."
+            diagnostic = replace(diagnostic, severity="warning", message=message)
+        yield diagnostic
 
 
 class _Checker:

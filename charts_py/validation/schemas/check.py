@@ -249,6 +249,14 @@ def _compile_schema(schema: Schema) -> jsonschema_rs.Draft4Validator:
     )
 
 
+def matches_regex(pattern: str, value: str) -> bool:
+    """Search with a regex from a manifest, on which `re` could hang. An invalid one never matches."""
+    try:
+        return _compile_schema({"pattern": _FLAGS.sub(r"(?\1:\2)", pattern)}).is_valid(value)
+    except jsonschema_rs.ValidationError:
+        return False
+
+
 def _with_supported_patterns(node: Any) -> Any:
     """Return `node` with its regexes converted to JSON Schema syntax.
 

@@ -10,9 +10,14 @@ from charts_py.contract.accessors import entries, mapping, mappings, text, texts
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import ObjectId, qualified_kind
 from charts_py.contract.repository import GENERATED
-from charts_py.contract.wildcards import matches_wildcards
 from charts_py.inputs.credential_patterns import credential_fields
-from charts_py.validation.argocd_project import allows, entry_matches
+from charts_py.validation.argocd_project import (
+    Destinations,
+    allows,
+    allows_source,
+    entry_matches,
+    literal_destinations,
+)
 from charts_py.validation.checks.argocd_view import Application, ArgoView
 from charts_py.validation.checks.cluster_view import object_id
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule, suggest
@@ -81,7 +86,7 @@ def source_not_allowed(view: ArgoView) -> Iterator[Problem]:
         allowed = texts(project, "sourceRepos")
         for field, source in application.sources():
             repo = text(source, "repoURL")
-            if not any(matches_wildcards(repo, pattern) for pattern in allowed):
+            if not allows_source(project, repo):
                 message = (
                     f"Application {application.name}: project {application.project} allows "
                     f"{', '.join(allowed) or 'no repository'}, not {repo}. Add it to sourceRepos."
@@ -92,31 +97,18 @@ def source_not_allowed(view: ArgoView) -> Iterator[Problem]:
 @rule("argo-destination-not-allowed", RuleSeverity.ERROR, refused=True)
 def destination_not_allowed(view: ArgoView) -> Iterator[Problem]:
     """Every namespace that an Application writes to is among its project's destinations."""
-    exact: dict[str, set[tuple[str, str, str]]] = {name: set() for name in view.projects}
-    for name, (_, manifest) in view.projects.items():
-        for entry in mappings(manifest, "spec", "destinations"):
-            exact[name] |= _exact_destinations(entry)
-    for application, project in _applications_with_project(view):
+    destinations = {
+        name: Destinations(mapping(manifest, "spec")) for name, (_, manifest) in view.projects.items()
+    }
+    for application, _ in _applications_with_project(view):
         kind, cluster = application.destination
         for namespace in sorted(view.namespaces(application)):
-            if (kind, cluster, namespace) in exact[application.project]:
-                continue
-            destinations = mappings(project, "destinations")
-            if not any(_destination_matches(entry, kind, cluster, namespace) for entry in destinations):
+            if not destinations[application.project].allow(kind, cluster, namespace):
                 message = (
                     f"Application {application.name}: project {application.project} has no destination with "
                     f"{kind} {cluster} and namespace {namespace}. Add it."
                 )
                 yield application.owner, f"{application.field}.destination", message
-
-
-def _exact_destinations(entry: Mapping[str, Any]) -> set[tuple[str, str, str]]:
-    return {(kind, text(entry, kind), text(entry, "namespace")) for kind in ("name", "server")}
-
-
-def _destination_matches(entry: Mapping[str, Any], kind: str, cluster: str, namespace: str) -> bool:
-    is_cluster = matches_wildcards(cluster, text(entry, kind) or "\0")
-    return is_cluster and matches_wildcards(namespace, text(entry, "namespace"))
 
 
 @rule("argo-kind-not-allowed", RuleSeverity.ERROR, refused=True)
@@ -208,14 +200,14 @@ def _destination_grants(
     for field, entry in entries(project, "destinations[]"):
         # Some charts create a RoleBinding in kube-system, with which they read the API server's settings.
         needed_by_chart = has_charts and text(entry, "namespace") == names.KUBE_NAMESPACE
-        is_needed = needed_by_chart or not used.isdisjoint(_exact_destinations(entry))
+        is_needed = needed_by_chart or not used.isdisjoint(literal_destinations(entry))
         yield _Grant(field, entry, is_needed)
 
 
 def _repository_grants(project: Mapping[str, Any], used_urls: set[str]) -> Iterator[_Grant]:
     for field, pattern in walk(project, "sourceRepos[]"):
         if isinstance(pattern, str):
-            is_needed = any(matches_wildcards(url, pattern) for url in used_urls)
+            is_needed = any(allows_source({"sourceRepos": [pattern]}, url) for url in used_urls)
             yield _Grant(field, {"repoURL": pattern}, is_needed)
 
 
