@@ -14,6 +14,7 @@ from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import join_truncated
 from charts_py.review.breakage.triggers import needs_validation
+from charts_py.review.connections.routes import gateway_namespaces
 from charts_py.review.model import ObjectReview
 
 MAX_RENDERED_SOURCES: Final = 60
@@ -102,6 +103,9 @@ class Neighbors:
             client = placed.identity.namespace
             if not client:
                 continue
+            if (placed.cluster, client) in isolated:
+                for namespace in sorted(gateway_namespaces(placed.manifest)):
+                    yield placed.cluster, SourceQuery(namespace=namespace, words=("kind: Namespace",))
             for server in sorted(queries.namespaces_in_host_names(placed.manifest)):
                 if (placed.cluster, client) in isolated:
                     yield placed.cluster, SourceQuery(namespace=server)

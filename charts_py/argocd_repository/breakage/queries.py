@@ -109,7 +109,9 @@ def _consumers(review: ObjectReview) -> Iterator[SourceQuery]:
             yield SourceQuery(namespace=namespace, words=(producer.secret.name,))
         if identity.kind in _SHARED_KINDS:
             yield SourceQuery(words=(namespace, identity.name))
-    elif review.new is None:
+    elif review.new is None or (
+        identity.kind == "ClusterSecretStore" and any(review.changed("spec.conditions"))
+    ):
         yield SourceQuery(words=(identity.name,))
 
 

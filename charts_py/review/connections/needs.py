@@ -26,7 +26,7 @@ API_SERVER: Final = "the API server"
 _DNS_NAMESPACES: Final = ("kube-system", "openshift-dns")
 _DNS_PORTS: Final = (Port(53, "dns", "UDP"), Port(5353, "dns", "UDP"))
 _API_SERVER_PORTS: Final = (Port(443), Port(6443), Port(8443), Port(16443))
-_TUNNEL_PORTS: Final = (Port(15008), Port(4143))
+TUNNEL_PORTS: Final = (Port(15008), Port(4143))
 """Istio's ambient mode and Linkerd can carry a connection to any port through these."""
 
 
@@ -75,7 +75,7 @@ class Network:
     """The workloads, Services and policies of one revision. `read` yields the objects of the given kinds."""
 
     def __init__(self, read: Callable[..., Iterable[Manifest]]) -> None:
-        self._read = read
+        self.read: Final = read
         self.policies: Final = Policies(read(NETWORK_POLICY))
         self._pod_index = PodIndex(read(*POD_KINDS))
         self._by_kind: dict[str, dict[tuple[str, str], Manifest]] = {}
@@ -105,10 +105,13 @@ class Network:
 
     def blocks(self, pod: PodTemplate, need: Need) -> list[Block]:
         """Return the block on each route, or nothing if a route may be open."""
-        client = self._pods_of(pod)
+        return self.blocks_from(self.pods_of(pod), need.routes)
+
+    def blocks_from(self, client: Pods | None, routes: Sequence[Route]) -> list[Block]:
+        """Like `blocks`. None stands for an address outside the pod network."""
         blocks = []
-        for server, ports in need.routes:
-            if self.policies.block(client, "Egress", server, ports):
+        for server, ports in routes:
+            if client is not None and self.policies.block(client, "Egress", server, ports):
                 blocks.append(Block(client, "Egress", server, ports))
             elif server is not None and self.policies.block(server, "Ingress", client, ports):
                 blocks.append(Block(server, "Ingress", client, ports))
@@ -118,22 +121,26 @@ class Network:
 
     def closed_ports(self) -> dict[ClosedPort, Block]:
         closed = {}
-        for service in self._read("Service"):
-            for server, entry in product(self._servers(service), mappings(service, "spec", "ports")):
-                pods, target = self._pods_of(server), _target_port(entry, server)
-                if server.owner in self.clients and self.policies.close(pods, [target, *_TUNNEL_PORTS]):
+        for service in self.read("Service"):
+            for server, entry in product(self.servers(service), mappings(service, "spec", "ports")):
+                pods, target = self.pods_of(server), target_port(entry, server)
+                if server.owner in self.clients and self.policies.close(pods, [target, *TUNNEL_PORTS]):
                     port = Port(number(entry, "port"), protocol=target.protocol)
                     key = ClosedPort(ObjectId.of(service), port, server.owner)
                     closed[key] = Block(pods, "Ingress", None, [target], is_total=True)
         return closed
 
-    def _servers(self, service: Manifest) -> list[PodTemplate]:
+    def servers(self, service: Manifest) -> list[PodTemplate]:
         selector = string_map(service, "spec", "selector")
         namespace = text(service, "metadata", "namespace")
         return list(self._pod_index.matching(namespace, selectors.from_labels(selector))) if selector else []
 
+    def pods_in_any_namespace(self, selector: selectors.Selector) -> list[PodTemplate]:
+        index = self._pod_index
+        return [pod for namespace in index.by_namespace for pod in index.matching(namespace, selector)]
+
     def _dns(self, named: Mapping[str, Need]) -> Need:
-        routes = [Route(self._unknown_pods(namespace, {}), _DNS_PORTS) for namespace in _DNS_NAMESPACES]
+        routes = [Route(self.unknown_pods(namespace, {}), _DNS_PORTS) for namespace in _DNS_NAMESPACES]
         routes.append(Route(None, _DNS_PORTS))  # A cache on the node has an address of its own.
         is_proven = any(need.is_proven for need in named.values())
         return Need(destination=DNS, routes=routes, is_proven=is_proven, is_assumed=not named)
@@ -156,7 +163,7 @@ class Network:
 
     def _addresses_of(self, config_map: ObjectId, key: str) -> list[Address]:
         if (config_map, key) not in self._config_addresses:
-            manifest = self._get("ConfigMap", config_map.namespace, config_map.name)
+            manifest = self.get("ConfigMap", config_map.namespace, config_map.name)
             addresses: list[Address] = []
             for name, value in string_map(manifest, "data").items():
                 if key in ("", name):
@@ -178,29 +185,29 @@ class Network:
             return Need(destination=API_SERVER, routes=[Route(None, _API_SERVER_PORTS)])
 
         destination = f"the Service {namespace}/{name}" + (f":{address.port}" if address.port else "")
-        service = self._get("Service", namespace, name)
+        service = self.get("Service", namespace, name)
         if service is None:
             any_port = [Port(None, None, "TCP"), Port(None, None, "UDP")]
-            routes = [Route(self._unknown_pods(namespace, {}), any_port)]
+            routes = [Route(self.unknown_pods(namespace, {}), any_port)]
             return Need(destination=destination, routes=routes) if address.is_qualified else None
 
         selector = string_map(service, "spec", "selector")
         if not selector:
             return None
-        servers = self._servers(service)
+        servers = self.servers(service)
         if any(server.owner == client.owner or server.spec.get("hostNetwork") for server in servers):
             return None
-        routes = [Route(self._pods_of(each), _target_ports(service, address, each)) for each in servers]
+        routes = [Route(self.pods_of(each), _target_ports(service, address, each)) for each in servers]
         if not servers:
-            routes = [Route(self._unknown_pods(namespace, selector), _target_ports(service, address, None))]
+            routes = [Route(self.unknown_pods(namespace, selector), _target_ports(service, address, None))]
         sources = (ObjectId.of(service), *(server.owner for server in servers))
         return Need(destination=destination, routes=routes, is_proven=bool(servers), sources=sources)
 
-    def _pods_of(self, pod: PodTemplate) -> Pods:
-        return replace(self._unknown_pods(pod.namespace, {}), labels=Labels(pod.labels))
+    def pods_of(self, pod: PodTemplate) -> Pods:
+        return replace(self.unknown_pods(pod.namespace, {}), labels=Labels(pod.labels))
 
-    def _unknown_pods(self, namespace: str, known_labels: Mapping[str, str]) -> Pods:
-        manifest = self._get("Namespace", "", namespace)
+    def unknown_pods(self, namespace: str, known_labels: Mapping[str, str]) -> Pods:
+        manifest = self.get("Namespace", "", namespace)
         namespace_labels = string_map(manifest, "metadata", "labels")
         if namespace:  # An object that no Application syncs can lack its namespace.
             namespace_labels[labels.NAMESPACE_NAME] = namespace
@@ -213,15 +220,15 @@ class Network:
     def _has_token(self, pod: PodTemplate) -> bool:
         setting = pod.spec.get("automountServiceAccountToken")
         if setting is None:
-            account = self._get("ServiceAccount", pod.namespace, pod.service_account)
+            account = self.get("ServiceAccount", pod.namespace, pod.service_account)
             setting = value_at(account, "automountServiceAccountToken")
         return setting is not False
 
-    def _get(self, kind: str, namespace: str, name: str) -> Manifest | None:
+    def get(self, kind: str, namespace: str, name: str) -> Manifest | None:
         if kind not in self._by_kind:
             self._by_kind[kind] = {
                 (text(each, "metadata", "namespace"), text(each, "metadata", "name")): each
-                for each in self._read(kind)
+                for each in self.read(kind)
             }
         return self._by_kind[kind].get((namespace, name))
 
@@ -229,7 +236,7 @@ class Network:
     def _bindings(self) -> dict[tuple[str, str], ObjectId]:
         """One binding for each ServiceAccount that has a role, by the account's namespace and name."""
         bindings = {}
-        for binding in self._read(*BINDINGS):
+        for binding in self.read(*BINDINGS):
             identity = ObjectId.of(binding)
             for subject in mappings(binding, "subjects"):
                 if subject.get("kind") == "ServiceAccount":
@@ -251,10 +258,10 @@ def _target_ports(service: Manifest, address: Address, server: PodTemplate | Non
     entries = [entry for entry in entries if entry.get("port") == address.port] or entries
     if text(service, "spec", "clusterIP") == "None":  # The client connects directly to a pod.
         entries.append({"port": address.port})
-    return [*(_target_port(entry, server) for entry in entries), *_TUNNEL_PORTS]
+    return [*(target_port(entry, server) for entry in entries), *TUNNEL_PORTS]
 
 
-def _target_port(entry: Mapping[str, Any], server: PodTemplate | None) -> Port:
+def target_port(entry: Mapping[str, Any], server: PodTemplate | None) -> Port:
     protocol = text(entry, "protocol") or "TCP"
     target = text(entry, "targetPort") or number(entry, "targetPort") or number(entry, "port")
     if server is not None:

@@ -15,11 +15,13 @@ from charts_py.review.connections.addresses import own_addresses
 from charts_py.review.connections.needs import BINDINGS, Block, ClosedPort, Need, Network
 from charts_py.review.connections.other_policies import UNANALYZED_KINDS, unanalyzed_policy
 from charts_py.review.connections.policies import Direction, may_allow
+from charts_py.review.connections.routes import routed_paths
 from charts_py.review.model import NETWORK_POLICY, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.pod_references import references_to
 from charts_py.review.rule_registry import on_apply, on_prune
 from charts_py.validation.checks.pods import PodTemplate, pod_template
+from charts_py.validation.checks.route_backends import ROUTE_KINDS
 
 _RELEVANT_FIELDS: Final = {
     NETWORK_POLICY: "spec",
@@ -27,6 +29,7 @@ _RELEVANT_FIELDS: Final = {
     "ConfigMap": "data",
     "Namespace": "metadata.labels",
     **dict.fromkeys(BINDINGS, "subjects"),
+    **dict.fromkeys(ROUTE_KINDS, "spec"),
 }
 _POD_SETTINGS: Final = ("hostNetwork", "dnsPolicy", "automountServiceAccountToken")
 _LISTED_CLIENTS: Final = 5
@@ -110,6 +113,9 @@ class _Comparison:
                 if blocks and (outage := self._new_outage(client, need, blocks)):
                     clients[outage].append(str(client.owner))
                     reported.update(need.sources)
+        for route, service, outage in self._route_outages():
+            clients[outage].append(f"the proxy of {route}")
+            reported.add(service)
 
         risks = defaultdict(list)
         for outage, names in clients.items():
@@ -141,6 +147,29 @@ class _Comparison:
             is_proven=need.is_proven,
             doubt=self._doubt({block.pods.namespace for block in blocks}),
         )
+
+    def _route_outages(self) -> Iterator[tuple[ObjectId, ObjectId, _Outage]]:
+        """Yield the route, the Service and the outage for each path that is newly blocked."""
+        blocked = {key: path for key, path in routed_paths(self._after).items() if path.blocks}
+        old_paths = routed_paths(self._before) if blocked else {}
+        # A route that is renamed, or replaced by another kind, does not make its backend's block new.
+        already_blocked = {backend for (_, backend), path in old_paths.items() if path.blocks}
+        for (route, backend), path in blocked.items():
+            was_open = (route, backend) in old_paths and not old_paths[route, backend].blocks
+            if not was_open and backend in already_blocked:
+                continue
+            service, first = backend.service, path.blocks[0]
+            port = f":{backend.port}" if backend.port else ""
+            outage = _Outage(
+                cause=self._cause(path.blocks, *path.participants),
+                destination=f"the Service {service.namespace}/{service.name}{port}",
+                direction=first.direction,
+                namespace=first.pods.namespace,
+                was_open=was_open,
+                is_proven=path.is_proven,
+                doubt=self._doubt({block.pods.namespace for block in path.blocks}),
+            )
+            yield route, service, outage
 
     def _doubt(self, namespaces: set[str]) -> str:
         for namespace in sorted(namespaces):

@@ -180,3 +180,62 @@ def test_target_port_that_is_open_already_closed_or_closed_on_purpose_is_not_rep
     assert not blocked([POD_PORT], [], [SERVICE_PORT])
     assert not blocked([SERVICE_PORT], [], [deny])
     assert not blocked([], [], [deny])
+
+
+def route(kind, spec):
+    return manifest(kind, "cache", f"spec: {spec}", "data")
+
+
+HTTP_ROUTE = route(
+    "HTTPRoute.gateway.networking.k8s.io",
+    "{parentRefs: [{name: main, namespace: edge}], rules: [backendRefs: [{name: cache, port: 80}]]}",
+)
+INGRESS = route("Ingress.networking.k8s.io", "{defaultBackend: {service: {name: cache, port: {number: 80}}}}")
+HTTP_PROXY = route("HTTPProxy.projectcontour.io", "{routes: [services: [{name: cache, port: 80}]]}")
+VIRTUAL_SERVICE = route(
+    "VirtualService.networking.istio.io",
+    "{gateways: [edge/main], http: [route: [destination: {host: cache, port: {number: 80}}]]}",
+)
+ISTIO_GATEWAY = [
+    manifest("Gateway.networking.istio.io", "main", "spec: {selector: {app: proxy}}", "edge"),
+    workload("proxy", namespace="edge"),
+]
+EDGE = manifest("Namespace", "edge", namespace="")
+
+
+def from_namespace(name, label="kubernetes.io/metadata.name"):
+    return f"{{from: [namespaceSelector: {{matchLabels: {{{label}: {name}}}}}]}}"
+
+
+@pytest.mark.parametrize("routed", [HTTP_ROUTE, INGRESS, HTTP_PROXY, VIRTUAL_SERVICE])
+@pytest.mark.parametrize(
+    ("rule", "expected"),
+    [
+        ("", LOST),
+        ("{ports: [{port: 80}]}", LOST),
+        ("{from: [podSelector: {}]}", MAYBE_LOST),
+        (from_namespace("edge"), set()),
+        (from_namespace("envoy-gateway-system"), set()),
+        ("{from: [ipBlock: {cidr: 10.0.0.0/8}]}", set()),
+    ],
+)
+def test_blocked_route_is_a_danger_only_if_no_proxy_could_get_through(routed, rule, expected):
+    assert blocked([routed], [], [policy("Ingress", rule)], "NetworkPolicy") == expected
+
+
+@pytest.mark.parametrize("rule", [from_namespace("shop"), from_namespace("edge", label="name")])
+def test_policy_that_excludes_the_gateway_is_reported_if_the_route_locates_it(rule):
+    excluding = [policy("Ingress", rule)]
+    assert blocked([EDGE, HTTP_ROUTE], [], excluding) == MAYBE_LOST
+    assert blocked([EDGE, VIRTUAL_SERVICE, *ISTIO_GATEWAY], [], excluding) == LOST
+    assert not blocked([EDGE, INGRESS], [], excluding)
+
+
+def test_new_route_to_blocked_pods_is_a_warning_unless_it_replaces_a_blocked_one():
+    assert blocked([policy("Ingress")], [], [HTTP_ROUTE], "HTTPRoute") == MAYBE_LOST
+    assert not blocked([policy("Ingress")], [INGRESS], [HTTP_ROUTE])
+
+
+def test_route_of_a_mesh_has_no_proxy():
+    in_mesh = {**VIRTUAL_SERVICE, "spec": {**VIRTUAL_SERVICE["spec"], "gateways": ["mesh"]}}
+    assert not blocked([in_mesh], [], [policy("Ingress")])

@@ -1,0 +1,120 @@
+"""Follow each route from its proxy through the Service's port and the NetworkPolicies to the pods.
+
+A route does not say where its proxy runs, except through an Istio Gateway's selector. The other routes get
+every likely proxy, and count as open if one of them gets through.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from charts_py.contract import labels, selectors
+from charts_py.contract.accessors import mappings, string_map, text, texts
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.review.connections.needs import TUNNEL_PORTS, Block, Network, Route, target_port
+from charts_py.review.connections.policies import Labels, Pods
+from charts_py.validation.checks.pods import PodTemplate
+from charts_py.validation.checks.route_backends import (
+    GATEWAY_ROUTES,
+    ROUTE_KINDS,
+    VIRTUAL_SERVICE,
+    Backend,
+    backends,
+    parent_gateway,
+)
+
+_ISTIO_GATEWAY: Final = "Gateway.networking.istio.io"
+_CONTROLLER_NAMESPACES: Final = ("envoy-gateway-system", "traefik", "kong", "nginx-gateway", "kube-system")
+"""The usual namespaces of the implementations whose proxies need not run beside the Gateway."""
+_ANY_LABELS: Final = Labels(is_partial=True)
+_ANOTHER_NAMESPACE: Final = Pods(namespace="*", namespace_labels=_ANY_LABELS, labels=_ANY_LABELS)
+
+
+class RoutedPath(NamedTuple):
+    """The way from a route's proxy to the pods of one backend."""
+
+    blocks: list[Block]
+    """Empty if the path may be open."""
+    is_proven: bool
+    """Whether the blocks hold without a guess about the proxy."""
+    participants: tuple[ObjectId, ...]
+
+
+def routed_paths(network: Network) -> dict[tuple[ObjectId, Backend], RoutedPath]:
+    """Return the paths of the backends whose pods are in Git."""
+    paths = {}
+    for manifest in network.read(*ROUTE_KINDS):
+        route = ObjectId.of(manifest)
+        known = _istio_proxies(network, route, manifest)
+        proxies = list(map(network.pods_of, known)) or _likely_proxies(network, route, manifest)
+        if not proxies or any(proxy.spec.get("hostNetwork") for proxy in known):
+            continue
+        for _, backend in backends(route, manifest):
+            servers = dict(_servers(network, backend))
+            if not servers:
+                continue
+            routes = list(servers.values())
+            attempts = [network.blocks_from(proxy, routes) for proxy in proxies]
+            blocks = [block for attempt in attempts for block in attempt] if all(attempts) else []
+            is_closed = all(pods and network.policies.close(pods, ports) for pods, ports in routes)
+            participants = (route, backend.service, *servers, *(proxy.owner for proxy in known))
+            paths[route, backend] = RoutedPath(blocks, bool(known) or is_closed, participants)
+    return paths
+
+
+def gateway_namespaces(manifest: Manifest) -> set[str]:
+    """Return the namespaces of the Gateways to which a Gateway API route attaches."""
+    route = ObjectId.of(manifest)
+    parents = mappings(manifest, "spec", "parentRefs") if qualified_kind(route) in GATEWAY_ROUTES else []
+    return {gateway.namespace for parent in parents if (gateway := parent_gateway(route, parent))}
+
+
+def _servers(network: Network, backend: Backend) -> Iterator[tuple[ObjectId, Route]]:
+    service = network.get("Service", backend.service.namespace, backend.service.name) or {}
+    entries = mappings(service, "spec", "ports")
+    entries = [entry for entry in entries if backend.port in (None, text(entry, "name"), entry.get("port"))]
+    servers = network.servers(service)
+    if entries and not any(server.spec.get("hostNetwork") for server in servers):
+        for server in servers:
+            ports = [target_port(entry, server) for entry in entries]
+            yield server.owner, Route(network.pods_of(server), [*ports, *TUNNEL_PORTS])
+
+
+def _istio_proxies(network: Network, route: ObjectId, manifest: Manifest) -> list[PodTemplate]:
+    """Return the pods of a VirtualService's Gateways, or nothing unless Git has those of every Gateway."""
+    proxies = []
+    for reference in _istio_gateways(route, manifest):
+        namespace, _, name = reference.rpartition("/")
+        gateway = network.get(_ISTIO_GATEWAY, namespace or route.namespace, name)
+        selector = string_map(gateway, "spec", "selector")
+        pods = network.pods_in_any_namespace(selectors.from_labels(selector)) if selector else []
+        if not pods:
+            return []
+        proxies += pods
+    return proxies
+
+
+def _istio_gateways(route: ObjectId, manifest: Manifest) -> list[str]:
+    names = texts(manifest, "spec", "gateways") if qualified_kind(route) == VIRTUAL_SERVICE else []
+    return [name for name in names if name != "mesh"]
+
+
+def _likely_proxies(network: Network, route: ObjectId, manifest: Manifest) -> list[Pods | None]:
+    """None stands for a load balancer that connects directly to the pods. A mesh's route has no proxy."""
+    if qualified_kind(route) == VIRTUAL_SERVICE and not _istio_gateways(route, manifest):
+        return []
+    if qualified_kind(route) not in GATEWAY_ROUTES:
+        return [_ANOTHER_NAMESPACE, None]
+
+    proxies = [network.unknown_pods(namespace, {}) for namespace in sorted(gateway_namespaces(manifest))]
+    if not proxies:
+        return []
+    for namespace in _CONTROLLER_NAMESPACES:
+        if network.get("Namespace", "", namespace) is not None:
+            proxies.append(network.unknown_pods(namespace, {}))
+        else:
+            # With unknown labels, a namespace that may not even exist would match every selector.
+            name_label = Labels({labels.NAMESPACE_NAME: namespace})
+            proxies.append(Pods(namespace=namespace, namespace_labels=name_label, labels=_ANY_LABELS))
+    return [*proxies, None]

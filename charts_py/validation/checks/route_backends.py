@@ -1,0 +1,63 @@
+"""Read the Services to which each kind of route sends its requests."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Final, NamedTuple
+
+from charts_py.contract.accessors import entries, mapping, text
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+
+GATEWAY_GROUP: Final = "gateway.networking.k8s.io"
+GATEWAY_ROUTES: Final = tuple(
+    f"{protocol}Route.{GATEWAY_GROUP}" for protocol in ("HTTP", "GRPC", "TCP", "TLS", "UDP")
+)
+INGRESS: Final = "Ingress.networking.k8s.io"
+VIRTUAL_SERVICE: Final = "VirtualService.networking.istio.io"
+_TRAEFIK_ROUTES: Final = tuple(
+    f"IngressRoute{protocol}.traefik.{domain}"
+    for protocol in ("", "TCP", "UDP")
+    for domain in ("io", "containo.us")
+)
+_PATHS: Final = {
+    **dict.fromkeys(GATEWAY_ROUTES, "spec.rules[].backendRefs[]"),
+    **dict.fromkeys(_TRAEFIK_ROUTES, "spec.routes[].services[]"),
+    "HTTPProxy.projectcontour.io": "spec.routes[].services[] spec.tcpproxy.services[]",
+    INGRESS: "spec.defaultBackend.service spec.rules[].http.paths[].backend.service",
+    VIRTUAL_SERVICE: "spec.http|tls|tcp[].route[].destination",
+}
+ROUTE_KINDS: Final = tuple(_PATHS)
+
+
+class Backend(NamedTuple):
+    service: ObjectId
+    port: str | int | None
+    """The name or number of a port of the Service, or None for any."""
+
+
+def backends(route: ObjectId, manifest: Manifest | None) -> Iterator[tuple[str, Backend]]:
+    """Yield each backend that is a Service, with its field."""
+    for field, entry in entries(manifest, _PATHS[qualified_kind(route)]):
+        if qualified_kind(route) == VIRTUAL_SERVICE:
+            # Istio expands only a name without dots.
+            name, _, namespace = text(entry, "host").removesuffix(".svc.cluster.local").partition(".")
+        else:
+            name, namespace = text(entry, "name"), text(entry, "namespace")
+        is_service = text(entry, "kind") in ("", "Service") and not text(entry, "group")
+        # In Traefik, NAME@PROVIDER is defined outside Kubernetes.
+        if name and is_service and "@" not in name:
+            service = ObjectId(group="", kind="Service", namespace=namespace or route.namespace, name=name)
+            yield field, Backend(service, _port(entry))
+
+
+def _port(entry: Mapping[str, Any]) -> str | int | None:
+    port = mapping(entry, "port").get("name") or mapping(entry, "port").get("number") or entry.get("port")
+    return port if isinstance(port, str | int) else None
+
+
+def parent_gateway(route: ObjectId, parent: Mapping[str, Any]) -> ObjectId | None:
+    """Return the Gateway of an entry in `parentRefs`, or None for another kind, such as a mesh's Service."""
+    if text(parent, "kind") not in ("", "Gateway") or parent.get("group", GATEWAY_GROUP) != GATEWAY_GROUP:
+        return None
+    namespace = text(parent, "namespace") or route.namespace
+    return ObjectId(group=GATEWAY_GROUP, kind="Gateway", namespace=namespace, name=text(parent, "name"))
