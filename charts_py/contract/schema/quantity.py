@@ -13,12 +13,11 @@ from dataclasses import dataclass
 from fractions import Fraction
 from functools import lru_cache
 
-from charts_py.contract.schema.patterns import QUANTITY
-
-_PARTS = re.compile(r"([0-9]+(?:\.[0-9]+)?)([a-zA-Z]*)")
+_PARTS = re.compile(r"([+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+))(?:[eE]([+-]?[0-9]{1,3})|([KMGTPE]i|[numkMGTPE]?))")
+"""A number, and an exponent or a suffix. The exponent is limited, because the arithmetic is exact."""
 _NANO = 10**9
 _BINARY = {"Ki": 1, "Mi": 2, "Gi": 3, "Ti": 4, "Pi": 5, "Ei": 6}
-_DECIMAL = {"": 0, "k": 1, "M": 2, "G": 3, "T": 4, "P": 5, "E": 6}
+_DECIMAL = {"n": -3, "u": -2, "m": -1, "": 0, "k": 1, "M": 2, "G": 3, "T": 4, "P": 5, "E": 6}
 
 
 @dataclass(frozen=True, kw_only=True, order=True)
@@ -48,26 +47,30 @@ class Quantity:
         """Return the canonical form, which uses the largest suffix that leaves an integer."""
         if self.binary and self.nano >= 1024 * _NANO and self.nano % _NANO == 0:
             return _format_with_largest_suffix(self.nano // _NANO, 1024, ("", *_BINARY))
-        return _format_with_largest_suffix(self.nano, 1000, ("n", "u", "m", *_DECIMAL))
+        return _format_with_largest_suffix(self.nano, 1000, tuple(_DECIMAL))
 
 
 @lru_cache(maxsize=4096)
 def parse(text: str) -> Quantity:
-    """Parse a quantity as users write it. Raise ValueError unless it matches `patterns.QUANTITY`."""
+    """Parse a quantity in Kubernetes' grammar, or raise ValueError.
+
+    The fleet schema allows only the subset `patterns.QUANTITY`, but manifests and clusters use all of it.
+    """
     parts = _PARTS.fullmatch(text)
-    if parts is None or re.search(QUANTITY, text) is None:
+    if parts is None:
         raise ValueError(
             f"{text!r} is not a valid quantity: expected a number with an optional suffix, such as 500m, "
             "16 or 32Gi"
         )
-    number, suffix = Fraction(parts[1]), parts[2]
-    if suffix == "m":
-        factor = Fraction(1, 1000)
+    number, exponent, suffix = Fraction(parts[1]), parts[2], parts[3]
+    if exponent:
+        factor = Fraction(10) ** int(exponent)
     elif suffix in _BINARY:
-        factor = Fraction(1024 ** _BINARY[suffix])
+        factor = Fraction(1024) ** _BINARY[suffix]
     else:
-        factor = Fraction(1000 ** _DECIMAL[suffix])
-    return Quantity(nano=math.ceil(number * factor * _NANO), binary=suffix in _BINARY)
+        factor = Fraction(1000) ** _DECIMAL[suffix]
+    nano = math.ceil(abs(number) * factor * _NANO)
+    return Quantity(nano=-nano if number < 0 else nano, binary=suffix in _BINARY)
 
 
 def canonical(text: str) -> str:
@@ -92,7 +95,7 @@ def _format_with_largest_suffix(amount: int, base: int, suffixes: tuple[str, ...
 def parse_quantity(value: object) -> int | None:
     """Return a Kubernetes quantity in billionths of its unit, or None if the value is not a quantity."""
     try:
-        return parse(str(value)).nano
+        return parse(str(value).strip()).nano
     except ValueError:
         return None
 

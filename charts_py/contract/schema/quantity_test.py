@@ -37,7 +37,26 @@ def test_canonical_preserves_amount_and_is_idempotent(number: int, suffix: str):
     assert canonical(canonical(written)) == canonical(written)
 
 
-@pytest.mark.parametrize("text", ["", "1e3", "-1", "1 Gi", "Gi", "1gi", "1Gi\n"])
+@pytest.mark.parametrize(
+    ("written", "equal"),
+    [
+        ("2e10", "20G"),
+        ("2E10", "20G"),
+        ("2E", "2000P"),
+        ("5e-3", "5m"),
+        ("10.0625Gi", "10304Mi"),
+        ("100u", "0.1m"),
+        ("0.1n", "1n"),
+        ("+.5", "500m"),
+        ("1.G", "1G"),
+        ("-1.5", "-1500m"),
+    ],
+)
+def test_parse_reads_every_notation_of_kubernetes(written: str, equal: str):
+    assert parse(written).nano == parse(equal).nano != 0
+
+
+@pytest.mark.parametrize("text", ["", "1e", "1e3Ki", "1K", "1e99999999", "1 Gi", "Gi", "1gi", "1Gi\n"])
 def test_parse_rejects_invalid_quantity(text: str):
     with pytest.raises(ValueError, match="is not a valid quantity"):
         parse(text)

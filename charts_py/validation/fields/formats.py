@@ -9,7 +9,7 @@ from functools import lru_cache
 from typing import Final
 
 from charts_py.contract.schema import patterns
-from charts_py.contract.schema.quantity import parse_quantity
+from charts_py.contract.schema.quantity import is_smaller, parse_quantity
 from charts_py.validation.fields.table import ValueCheck
 
 MAX_INT32: Final = 2**31 - 1
@@ -50,16 +50,12 @@ def between(low: int, high: int = MAX_INT32) -> ValueCheck:
 
 
 def positive_quantity(value: object) -> str:
-    is_too_small = _is_negative(value) or parse_quantity(value) == 0
-    return f"{value} is out of range. Use more than 0." if is_too_small else ""
+    nano = parse_quantity(value)
+    return f"{value} is out of range. Use more than 0." if nano is not None and nano <= 0 else ""
 
 
 def non_negative_quantity(value: object) -> str:
-    return f"{value} is out of range. Use at least 0." if _is_negative(value) else ""
-
-
-def _is_negative(quantity: object) -> bool:
-    return str(quantity).startswith("-") and bool(parse_quantity(str(quantity)[1:]))
+    return f"{value} is out of range. Use at least 0." if is_smaller(value, 0) else ""
 
 
 def parse_network(value: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
