@@ -365,6 +365,11 @@ class Sources:
             is_in_environment = entry.file.environment in segments or not segments & environments
             if is_in_environment and segments.issuperset(entry.file.layer.split("/")):
                 causes.append(entry.cause)
+
+        # A replay generates one environment, so it lacks the settings that all of them share.
+        if not causes and not self._upgraded:
+            for fleet in self.changed_fleet_files():
+                causes += [fleet.cause(edit) for edit in fleet.edits if _sets_kubernetes_version(edit)]
         return causes or [self._fallback]
 
     def _fleet_causes(
@@ -458,6 +463,18 @@ def _configures_argocd(edit: SettingChange, segments: set[str]) -> bool:
             return segments.issuperset(layer.split("/"))
         case _:
             return edit.path[0] == "argocd"
+
+
+def _sets_kubernetes_version(edit: SettingChange) -> bool:
+    """Return whether an edit can change the Kubernetes version that is assumed for every Argo CD.
+
+    That is the oldest version in all fleet files.
+    """
+    match edit.stable_path:
+        case ("argocd" | "defaults", "kubernetes") | ("regions", _, "kubernetes") | ("regions", _):
+            return True
+        case _:
+            return False
 
 
 def _is_copied(edit: SettingChange, verdict: Verdict) -> bool:

@@ -309,3 +309,24 @@ def test_upgrade_is_a_possible_cause_of_an_object_that_the_app_stops_generating(
     verdicts = fleet.report(base="HEAD")["verdicts"]
     (pruned,) = (each for each in verdicts if each["object"].startswith("Database."))
     assert "NovaCron upgrade" in pruned["causes"]
+
+
+@pytest.mark.long(seconds=15)
+def test_oldest_kubernetes_version_is_the_cause_in_the_applications_of_every_environment(lab):
+    for name, version in (("lab", "1.35"), ("other", "1.36")):
+        (lab.root / f"fleet/{name}.yaml").write_text(
+            f"environment: {name}\nruntime: false\napplications: separate\n"
+            "argocd: {mode: hub, repoURL: 'https://git.example.com/a/b.git'}\n"
+            f"regions: [{{name: one, cluster: {name}, kubernetes: '{version}'}}]\n"
+        )
+        (lab.root / f"fleet/manifests/{name}/team").mkdir(parents=True)
+        namespace = manifest("Namespace", "team", namespace="")
+        (lab.root / f"fleet/manifests/{name}/team/namespace.yaml").write_text(yaml.safe_dump(namespace))
+    (lab.root / WEB).unlink()
+    commit(lab)
+    lab.change(FLEET, "1.35", "1.36")
+    by_object = causes(lab)
+    assert any("novacron-other" in name for name in by_object)
+    assert {cause.rpartition(" ")[2] for each in by_object.values() for cause in each} == {
+        "regions[0].kubernetes"
+    }
