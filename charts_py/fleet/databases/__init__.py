@@ -1,4 +1,4 @@
-"""Predict how PostgreSQL and Redis treat the parameters in a fleet file. Start with `problems.py`.
+"""Predict how PostgreSQL and Redis treat their parameters. Start with `problems.py`.
 
 `tools/generate_database_parameters.py` records the `.jsonl` files from real servers.
 """

@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Final
+from dataclasses import dataclass
+from typing import Any, Final
 
 from charts_py.contract import third_party
+from charts_py.contract.accessors import integer, mapping, string_map, text, value_at
 from charts_py.contract.image_reference import Image
-from charts_py.contract.schema.quantity import parse
-from charts_py.contract.settings.databases import Postgresql
+from charts_py.contract.manifest import Manifest
+from charts_py.contract.schema.quantity import parse_quantity
 from charts_py.fleet.databases.catalog import Catalog, Mistake, load_catalog
 from charts_py.fleet.databases.postgresql import BYTES, parse_boolean, rejection, size_in_bytes
 from charts_py.fleet.suggestions import closest_match
@@ -35,31 +37,58 @@ _ALLOCATIONS: Final = ("_buffers", "work_mem", "min_dynamic_shared_memory")
 _REJECTS: Final = "CloudNativePG rejects the Cluster"
 
 
+@dataclass(frozen=True, kw_only=True)
+class Server:
+    """The parameters of a Cluster, and the parts of it that decide whether they work."""
+
+    parameters: Mapping[str, str]
+    image: str
+    """Empty if the operator or a catalog chooses it."""
+    resources: Mapping[str, Any]
+    section: str
+    """The key under which the user sets `resources`, for messages."""
+    has_replicas: bool = True
+    archives_wal: bool = True
+    adds_extensions: bool = False
+    """Whether further images provide extensions."""
+
+    @classmethod
+    def of_cluster(cls, cluster: Manifest) -> Server:
+        return cls(
+            parameters=string_map(cluster, "spec", "postgresql", "parameters"),
+            image=text(cluster, "spec", "imageName"),
+            resources=mapping(cluster, "spec", "resources"),
+            section="spec",
+            has_replicas=integer(cluster, "spec", "instances", default=1) > 1,
+            archives_wal=text(cluster, "metadata", "annotations", "cnpg.io/skipWalArchiving") != "enabled",
+            adds_extensions=bool(value_at(cluster, "spec", "postgresql", "extensions")),
+        )
+
+
 def preloaded_extensions(names: Iterable[str]) -> set[str]:
     """Return the libraries that the operator preloads because one of their parameters is set."""
     return {name.partition(".")[0] for name in names if "." in name}.intersection(_MANAGED_EXTENSIONS)
 
 
-def mistakes(settings: Postgresql) -> Iterator[Mistake]:
-    tag = Image.parse(settings.image).tag
-    catalog = load_catalog("PostgreSQL", tag)
-    configuration = settings.configuration or {}
-    is_known_server = catalog.describes(settings.image, third_party.POSTGRESQL)
-    for name, value in configuration.items():
-        if message := rejection(catalog, name, value) or _missing_extension(name, tag):
+def mistakes(server: Server) -> Iterator[Mistake]:
+    catalog = load_catalog("PostgreSQL", Image.parse(server.image).tag)
+    is_known_server = catalog.describes(server.image, third_party.POSTGRESQL)
+    for name, value in server.parameters.items():
+        if message := rejection(catalog, name, value) or _missing_extension(name, server):
             yield Mistake(name=name, message=message, is_fatal=is_known_server)
-        elif message := _webhook_problem(name, configuration) or _buffers_problem(name, value, settings):
+        elif message := _webhook_problem(name, server) or _buffers_problem(name, value, server):
             yield Mistake(name=name, message=message, is_fatal=True)
-        elif message := _misspelled_extension(name) or _memory_problem(catalog, name, value, settings):
+        elif message := _misspelled_extension(name) or _memory_problem(catalog, name, value, server):
             yield Mistake(name=name, message=message, is_fatal=False)
 
 
-def _missing_extension(name: str, tag: str) -> str | None:
+def _missing_extension(name: str, server: Server) -> str | None:
     prefix, dot, _ = name.partition(".")
-    if dot and prefix in _NOT_IN_MINIMAL_IMAGE and "minimal" in tag.split("-"):
+    is_minimal = "minimal" in Image.parse(server.image).tag.split("-") and not server.adds_extensions
+    if dot and prefix in _NOT_IN_MINIMAL_IMAGE and is_minimal:
         return (
             f"makes CloudNativePG preload {prefix}, which the minimal image lacks, so PostgreSQL cannot "
-            "start; set postgresql.image to a standard image"
+            "start; use a standard image"
         )
     return None
 
@@ -75,11 +104,13 @@ def _misspelled_extension(name: str) -> str | None:
     return None
 
 
-def _webhook_problem(name: str, configuration: Mapping[str, str]) -> str | None:
+def _webhook_problem(name: str, server: Server) -> str | None:
+    configuration = server.parameters
     value = configuration[name]
-    if name == "wal_level" and value not in ("logical", "replica"):
+    is_valid_minimal = value == "minimal" and not (server.has_replicas or server.archives_wal)
+    if name == "wal_level" and value not in ("logical", "replica") and not is_valid_minimal:
         return f"{_REJECTS} with this value; use logical or replica"
-    if name == "wal_log_hints" and not parse_boolean(value):
+    if name == "wal_log_hints" and server.has_replicas and not parse_boolean(value):
         return f"{_REJECTS} if it has replicas and this parameter is off; remove it"
     has_feedback = parse_boolean(configuration.get("hot_standby_feedback", "off"))
     if name.startswith("pg_failover_slots.") and not has_feedback:
@@ -98,23 +129,32 @@ def _webhook_size(value: str) -> float:
     return float(match[1]) * BYTES[match[2] or "MB"] if match else 0
 
 
-def _buffers_problem(name: str, value: str, settings: Postgresql) -> str | None:
-    request = settings.resources.requests.memory
-    if name == "shared_buffers" and _webhook_size(value) > parse(request).units:
-        fix = "lower it, or raise postgresql.resources.requests.memory"
+def _buffers_problem(name: str, value: str, server: Server) -> str | None:
+    request = value_at(server.resources, "requests", "memory")
+    if name != "shared_buffers" or not _bytes(request):
+        return None
+    amounts = {**mapping(server.resources, "limits"), **mapping(server.resources, "requests")}
+    huge_pages = [amount for key, amount in amounts.items() if str(key).startswith("hugepages-")]
+    if _webhook_size(value) > max(_bytes(each) or 0 for each in (request, *huge_pages)):
+        fix = f"lower it, or raise {server.section}.resources.requests.memory"
         if value.isdigit():
             fix = "add a unit, because CloudNativePG reads a plain number as MB"
         return f"exceeds the pod's memory request of {request}, so {_REJECTS}; {fix}"
     return None
 
 
-def _memory_problem(catalog: Catalog, name: str, value: str, settings: Postgresql) -> str | None:
+def _bytes(quantity: object) -> int | None:
+    nano = parse_quantity(quantity)
+    return None if nano is None else nano // 10**9
+
+
+def _memory_problem(catalog: Catalog, name: str, value: str, server: Server) -> str | None:
     parameter = catalog.parameters.get(name.lower())
-    if parameter is None or not parameter.unit:
+    limit = value_at(server.resources, "limits", "memory")
+    if parameter is None or not parameter.unit or (limit_bytes := _bytes(limit)) is None:
         return None
-    limit = settings.resources.manifest()["limits"]["memory"]
-    excess = size_in_bytes(parameter, value) - parse(limit).units
-    fix = "lower it, or raise the memory in postgresql.resources"
+    excess = size_in_bytes(parameter, value) - limit_bytes
+    fix = f"lower it, or raise the memory in {server.section}.resources"
     if name.lower().endswith(_ALLOCATIONS) and excess >= 0:
         return f"does not fit in the pod's memory limit of {limit}, so Kubernetes can kill the server; {fix}"
     if name.lower() == "effective_cache_size" and excess > 0:

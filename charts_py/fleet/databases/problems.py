@@ -35,6 +35,12 @@ def _problems(sources: Iterable[FleetSource], *, fatal: bool) -> list[Problem]:
 
 def _mistakes(region: Region) -> Iterator[tuple[str, Mistake]]:
     if region.postgresql and region.postgresql.configuration:
-        yield from (("postgresql", each) for each in cloudnative_pg.mistakes(region.postgresql))
+        server = cloudnative_pg.Server(
+            parameters=region.postgresql.configuration,
+            image=region.postgresql.image,
+            resources=region.postgresql.resources.manifest(),
+            section="postgresql",
+        )
+        yield from (("postgresql", each) for each in cloudnative_pg.mistakes(server))
     if region.redis and region.redis.configuration:
         yield from (("redis", each) for each in redis.mistakes(region.redis))

@@ -10,6 +10,7 @@ from charts_py.contract.accessors import mapping, mappings, string_map, text, va
 from charts_py.contract.kinds import CLUSTER_SCOPED, is_built_in
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.database_parameters import postgresql_problem, redis_problem
+from charts_py.fleet.databases import cloudnative_pg
 from charts_py.validation.checks.cluster_view import POD, ClusterView, object_id
 from charts_py.validation.checks.pods import PodTemplate
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule, suggest
@@ -168,13 +169,16 @@ def _restart_policies(pod: PodTemplate, workload: Manifest) -> tuple[str, ...]:
 
 @rule("postgresql-parameter-invalid", RuleSeverity.DEFAULT_ERROR)
 def postgresql_parameter_invalid(view: ClusterView) -> Iterator[Problem]:
-    """No PostgreSQL Cluster sets a parameter that CloudNativePG manages."""
-    for identity, field, parameters in view.fields(
-        "Cluster.postgresql.cnpg.io", "spec.postgresql.parameters"
-    ):
-        for name in mapping(parameters):
+    """No PostgreSQL Cluster sets a parameter that CloudNativePG rejects, or with which it cannot start."""
+    for identity, manifest in view.of_kinds("Cluster.postgresql.cnpg.io"):
+        mistakes = cloudnative_pg.mistakes(cloudnative_pg.Server.of_cluster(manifest))
+        fatal = {mistake.name: mistake.message for mistake in mistakes if mistake.is_fatal}
+        for name in mapping(manifest, "spec", "postgresql", "parameters"):
+            field = f"spec.postgresql.parameters.{name}"
             if problem := postgresql_problem(name):
-                yield identity, f"{field}.{name}", f"{name} {problem}."
+                yield identity, field, f"{name} {problem}."
+            elif name in fatal:
+                yield identity, field, f"{fatal[name]}."
 
 
 @rule("redis-directive-reserved", RuleSeverity.ERROR)
