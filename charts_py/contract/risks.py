@@ -237,7 +237,7 @@ class RiskRule(StrEnum):
     OLD_CONFIG_IN_USE = (
         "old-config-in-use",
         WARNING,
-        "A ConfigMap or Secret changes, and running pods keep its old value.",
+        "A ConfigMap or Secret changes, and running pods keep its old value or share it with a canary.",
     )
     OLDER_VERSION = "older-version", WARNING, "A container image or Helm chart is downgraded."
     PATCH_UNMATCHED = ("patch-unmatched", WARNING, "The target of a kustomize patch matches no object.")

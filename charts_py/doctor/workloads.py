@@ -11,6 +11,7 @@ from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.node_filters import Pod
 from charts_py.contract.region import Region
 from charts_py.contract.scheduling import REQUIRED, Object
+from charts_py.contract.workload_kinds import AUTOSCALER_KINDS, scale_target, template_owner
 from charts_py.validation.checks.pods import PodTemplate, pod_template
 
 
@@ -64,20 +65,14 @@ def _managed_replicas(region: Region, manifests: Sequence[Manifest]) -> dict[Obj
     """Return the replica counts that the operator, an autoscaler or a Rollout sets on another object."""
     consensus = ObjectId(group="apps", kind="StatefulSet", namespace=names.NAMESPACE, name=names.CONSENSUS)
     counts = {consensus: region.dwcp.acp.nodes}
-    for autoscaler in of_kind(manifests, "HorizontalPodAutoscaler"):
-        counts[_target(autoscaler, "scaleTargetRef")] = integer(autoscaler, "spec", "minReplicas", default=1)
-    for rollout in of_kind(manifests, "Rollout"):
-        replicas = integer(rollout, "spec", "replicas", default=1)
-        counts[_target(rollout, "workloadRef")] = counts.get(ObjectId.of(rollout), replicas)
+    objects = {ObjectId.of(manifest): manifest for manifest in manifests}
+    for identity, manifest in objects.items():
+        if kind := AUTOSCALER_KINDS.get(qualified_kind(identity)):
+            counts[scale_target(identity, manifest)] = kind.minimum.of(manifest)
+    for identity, manifest in objects.items():
+        if (owner := template_owner(identity, manifest)) != identity:
+            counts[owner] = counts.get(identity, integer(manifest, "spec", "replicas", default=1))
     return counts
-
-
-def _target(manifest: Manifest, field: str) -> ObjectId:
-    reference = mapping(manifest, "spec", field)
-    group = text(reference, "apiVersion").rpartition("/")[0]
-    return replace(
-        ObjectId.of(manifest), group=group, kind=text(reference, "kind"), name=text(reference, "name")
-    )
 
 
 def _workloads_of(manifest: Manifest, manifests: Sequence[Manifest]) -> Iterator[Workload]:

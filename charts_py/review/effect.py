@@ -11,6 +11,7 @@ from charts_py.contract.argocd import pruning
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.exclusions import exclusion
 from charts_py.contract.manifest import Manifest, qualified_kind
+from charts_py.contract.workload_kinds import ROLLED_OUT
 from charts_py.resources.argocd.projects import Grants
 from charts_py.resources.consensus.update_strategy import is_updated_by_operator
 from charts_py.review.change import Change
@@ -21,7 +22,6 @@ from charts_py.review.model import (
     POSTGRESQL,
     PROJECT,
     REDIS,
-    WORKLOADS,
     Effect,
     ObjectReview,
 )
@@ -62,7 +62,7 @@ class EffectPredictor:
         self._effects: dict[Hashable, tuple[Effect, str]] = {}
 
     def predict(self, review: ObjectReview) -> tuple[Effect, str]:
-        if review.is_a(*WORKLOADS):  # Only their effect depends on other objects, such as an autoscaler.
+        if review.is_a(*ROLLED_OUT):  # Only their effect depends on other objects, such as an autoscaler.
             return predict_effect(review)
         key = review.content_key
         if key not in self._effects:
@@ -143,7 +143,7 @@ def _update_effect(review: ObjectReview) -> tuple[Effect, str]:
 
 
 def _changes_pod_template(review: ObjectReview) -> bool:
-    if not review.is_a(*WORKLOADS):
+    if not review.is_a(*ROLLED_OUT):
         return False
     return any(alters_stored_object(review, change) for change in review.changed("spec.template"))
 

@@ -73,7 +73,6 @@ CRD: Final = "CustomResourceDefinition.apiextensions.k8s.io"
 POSTGRESQL: Final = "Cluster.postgresql.cnpg.io"
 REDIS: Final = "RedisCluster.redis.redis.opstreelabs.in"
 REGION: Final = "NovaCronRegion.novacron.io"
-WORKLOADS: Final = ("DaemonSet.apps", "Deployment.apps", "StatefulSet.apps", "Rollout.argoproj.io")
 APPLICATION: Final = "Application.argoproj.io"
 APPLICATIONS: Final = (APPLICATION, "ApplicationSet.argoproj.io")
 NETWORK_POLICY: Final = "NetworkPolicy.networking.k8s.io"

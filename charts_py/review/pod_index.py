@@ -8,14 +8,12 @@ from typing import Final
 
 from charts_py.contract import selectors
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.pod_templates import TEMPLATE_FIELDS
+from charts_py.contract.workload_kinds import WORKLOAD_KINDS
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.validation.checks.label_index import LabelIndex
 from charts_py.validation.checks.pods import PodTemplate, pod_template
 
-POD_KINDS: Final = tuple(
-    f"{kind}.{group}".rstrip(".") for group, kind in TEMPLATE_FIELDS if kind != "PodTemplate"
-)
+POD_KINDS: Final = tuple(kind for kind in WORKLOAD_KINDS if kind != "PodTemplate")
 """The kinds that create pods from a template."""
 
 

@@ -48,8 +48,8 @@ class RegionObjects:
         def target(manifest: Manifest) -> str:
             # The keys are text, because an invalid manifest can have a list in place of a name.
             referred_name = value_at(manifest, *field.split("."), "name")
-            return repr((value_at(manifest, "metadata", "namespace"), referred_name))
+            return repr((value_at(manifest, "metadata", "namespace") or "", referred_name))
 
         if (kind, field) not in self._by_target:
             self._by_target[kind, field] = group_by(self.of_kind(kind), target)
-        return self._by_target[kind, field].get(repr((namespace, name)), ())
+        return self._by_target[kind, field].get(repr((namespace or "", name)), ())

@@ -1,20 +1,21 @@
-"""Describe how a workload replaces its pods, and how many pods it has."""
+"""Describe how a workload replaces its pods, and which objects decide how many pods it has."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any, Final
+from typing import Any
 
-from charts_py.contract.accessors import integer, mapping, mappings, sequence, value_at
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.accessors import mapping, mappings, sequence, value_at
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.workload_kinds import (
+    AUTOSCALER_KINDS,
+    FEDERATED_HPA,
+    ROLLOUT,
+    autoscaler_kind,
+    scale_target,
+    template_owner,
+)
 from charts_py.review.model import ObjectReview
-
-_AUTOSCALERS: Final = {
-    "HorizontalPodAutoscaler": ("minReplicas", 1, "maxReplicas", 1),
-    "FederatedHPA": ("minReplicas", 1, "maxReplicas", 1),
-    "ScaledObject": ("minReplicaCount", 0, "maxReplicaCount", 100),
-}
-"""The field and the default of each kind's minimum, and then of its maximum."""
 
 
 def describe_restart(review: ObjectReview) -> str:
@@ -26,8 +27,7 @@ def describe_restart(review: ObjectReview) -> str:
     if review.is_a("StatefulSet.apps"):
         # Without `replicas`, NovaCron's operator decides how many consensus members there are.
         return f"{_describe_replicas(review, review.new, unset='all pods')}, one at a time"
-    rollout = review.new if review.is_a("Rollout.argoproj.io") else None
-    rollout = rollout or next(_referring_objects(review, review.new, "Rollout", "spec.workloadRef"), None)
+    rollout = review.new if review.is_a(ROLLOUT) else rollout_of(review, review.object)
     if rollout is not None:
         strategy = "blue-green" if "blueGreen" in mapping(rollout, "spec", "strategy") else "canary"
         return f"{_describe_replicas(review, rollout)}, as a {strategy} rollout"
@@ -43,12 +43,12 @@ def format_pod_count(count: Any) -> str:
 
 
 def _describe_replicas(review: ObjectReview, workload: Manifest | None, unset: str = "1 pod") -> str:
-    for kind, (minimum_key, default_minimum, maximum_key, default_maximum) in _AUTOSCALERS.items():
-        for scaler in _referring_objects(review, workload, kind, "spec.scaleTargetRef"):
-            minimum = integer(scaler, "spec", minimum_key, default=default_minimum)
-            maximum = integer(scaler, "spec", maximum_key, default=default_maximum)
-            count = format_pod_count(minimum) if minimum == maximum else f"{minimum} to {maximum} pods"
-            return count + (_federation_scope(review) if kind == "FederatedHPA" else "")
+    for autoscaler in autoscalers_of(review, ObjectId.of(workload or {})):
+        kind = autoscaler_kind(autoscaler)
+        minimum, maximum = kind.minimum.of(autoscaler), kind.maximum.of(autoscaler)
+        count = format_pod_count(minimum) if minimum == maximum else f"{minimum} to {maximum} pods"
+        is_federated = qualified_kind(ObjectId.of(autoscaler)) == FEDERATED_HPA
+        return count + (_federation_scope(review) if is_federated else "")
     replicas = value_at(workload, "spec", "replicas")
     return unset if replicas is None else format_pod_count(replicas)
 
@@ -63,11 +63,30 @@ def _federation_scope(review: ObjectReview) -> str:
     return " across the federation"
 
 
-def _referring_objects(
-    review: ObjectReview, target: Manifest | None, kind: str, field: str
-) -> Iterator[Manifest]:
-    """Yield the objects of a kind in the target's namespace whose `field` refers to the target."""
-    namespace, name = value_at(target, "metadata", "namespace"), value_at(target, "metadata", "name")
-    for candidate in review.region_objects.referring(kind, field, namespace, name):
-        if mapping(candidate, *field.split(".")).get("kind", "Deployment") == value_at(target, "kind"):
-            yield candidate
+def autoscalers_of(review: ObjectReview, workload: ObjectId) -> Iterator[Manifest]:
+    """Yield the autoscalers that scale a workload after the change."""
+    for kind in AUTOSCALER_KINDS:
+        for autoscaler in _referring(review, kind, "spec.scaleTargetRef", workload):
+            if scale_target(ObjectId.of(autoscaler), autoscaler).kind == workload.kind:
+                yield autoscaler
+
+
+def rollout_of(review: ObjectReview, workload: ObjectId) -> Manifest | None:
+    """Return the Rollout that runs the pods of a workload after the change. The workload then has none."""
+    for rollout in _referring(review, ROLLOUT, "spec.workloadRef", workload):
+        if template_owner(ObjectId.of(rollout), rollout).kind == workload.kind:
+            return rollout
+    return None
+
+
+def remaining_workload(review: ObjectReview, workload: ObjectId) -> Manifest | None:
+    """Return a workload of the review's region as it is after the change, or None if there is none."""
+    found = review.region_objects.referring(workload.kind, "metadata", workload.namespace, workload.name)
+    return next(iter(found), None)
+
+
+def _referring(review: ObjectReview, kind: str, field: str, target: ObjectId) -> Iterator[Manifest]:
+    """Yield the objects of a kind in the target's namespace whose `field` has the target's name."""
+    for each in review.region_objects.referring(kind.partition(".")[0], field, target.namespace, target.name):
+        if qualified_kind(ObjectId.of(each)) == kind:
+            yield each

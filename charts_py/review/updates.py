@@ -14,13 +14,15 @@ from charts_py.contract import names
 from charts_py.contract.accessors import mappings, number, sequence, string_set, text, value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.manifest import qualified_kind
-from charts_py.contract.schema.quantity import parse_quantity
+from charts_py.contract.schema.quantity import is_smaller
+from charts_py.contract.workload_kinds import LONG_RUNNING, ROLLED_OUT, ROLLOUT
 from charts_py.review.change import Change
-from charts_py.review.model import CRD, WORKLOADS, ObjectReview
+from charts_py.review.model import CRD, ObjectReview
 from charts_py.review.server_defaults import alters_stored_object
 
 _SELECTOR: Final = ("spec.selector",)
 IMMUTABLE: Final[dict[str, tuple[str, ...]]] = {
+    **dict.fromkeys(LONG_RUNNING, _SELECTOR),
     "CSIDriver.storage.k8s.io": ("spec.attachRequired", "spec.volumeLifecycleModes"),
     "CSIStorageCapacity.storage.k8s.io": ("nodeTopology", "storageClassName"),
     "ClusterRoleBinding.rbac.authorization.k8s.io": ("roleRef",),
@@ -28,8 +30,6 @@ IMMUTABLE: Final[dict[str, tuple[str, ...]]] = {
     "ConfigMap": ("binaryData", "data", "immutable"),
     "ControllerRevision.apps": ("data",),
     CRD: ("spec.group", "spec.names.kind", "spec.names.plural", "spec.scope"),
-    "DaemonSet.apps": _SELECTOR,
-    "Deployment.apps": _SELECTOR,
     "EndpointSlice.discovery.k8s.io": ("addressType",),
     "IPAddress.networking.k8s.io": ("spec.parentRef",),
     "IngressClass.networking.k8s.io": ("spec.controller",),
@@ -49,7 +49,6 @@ IMMUTABLE: Final[dict[str, tuple[str, ...]]] = {
     "PersistentVolumeClaim": ("spec",),
     "Pod": ("spec",),
     "PriorityClass.scheduling.k8s.io": ("preemptionPolicy", "value"),
-    "ReplicaSet.apps": _SELECTOR,
     "ResourceClaim.resource.k8s.io": ("spec",),
     "ResourceClaimTemplate.resource.k8s.io": ("spec",),
     "ResourceQuota": ("spec.scopes",),
@@ -161,7 +160,7 @@ def _delete_command(review: ObjectReview) -> str:
     command = ["kubectl", "delete", qualified_kind(identity).lower(), identity.name]
     if identity.namespace:
         command += ["-n", identity.namespace]
-    if review.is_a(*WORKLOADS):
+    if review.is_a(*ROLLED_OUT):
         command.append("--cascade=orphan")
     # One change can reach several clusters. A variable could still hold another cluster's name.
     return shlex.join([*command, "--timeout=5m", "--context", "CONTEXT"])
@@ -266,7 +265,7 @@ def _volume_allows(_: ObjectReview, change: Change) -> bool:
 def _claim_allows(_: ObjectReview, change: Change) -> bool:
     """Assume that the claim is bound, and that its StorageClass allows expansion."""
     if change.path == _STORAGE_SIZE:
-        return (parse_quantity(change.new) or 0) >= (parse_quantity(change.old) or 0)
+        return change.op != "remove" and not is_smaller(change.new, change.old)
     return change.path == "spec.volumeAttributesClassName" and change.op != "remove"
 
 
@@ -285,6 +284,11 @@ def _stateful_set_allows(review: ObjectReview, change: Change) -> bool:
     )
 
 
+def _rollout_allows(review: ObjectReview, _: Change) -> bool:
+    """The selector is optional with `workloadRef`, and the CRD compares it only if both versions have one."""
+    return None in review.old_and_new("spec.selector")
+
+
 def _quota_allows(review: ObjectReview, _: Change) -> bool:
     return string_set(review.old, "spec", "scopes") == string_set(review.new, "spec", "scopes")
 
@@ -301,6 +305,7 @@ _EXCEPTIONS: Final[dict[str, Callable[[ObjectReview, Change], bool]]] = {
     "PersistentVolumeClaim": _claim_allows,
     "Pod": _pod_allows,
     "ResourceQuota": _quota_allows,
+    ROLLOUT: _rollout_allows,
     "Secret": _data_allows,
     "Service": _service_allows,
     "ServiceCIDR.networking.k8s.io": _cidr_allows,

@@ -7,8 +7,10 @@ from charts_py.review.change import changes
 from charts_py.review.model import ObjectReview
 from charts_py.review.updates import IMMUTABLE, ignored_update, refusal
 from tests.e2e.update_cases import updates
+from tests.fakes.reviewed_change import manifest, verdicts
 
 UPDATES = {update.description: update for update in updates()}
+CUSTOM_RESOURCES = {"NovaCronRegion.novacron.io", "Rollout.argoproj.io"}
 
 
 def review_of(update):
@@ -29,7 +31,7 @@ def test_predictions_match_the_outcomes_on_a_real_api_server():
     assert wrong == []
 
 
-@pytest.mark.parametrize("kind", sorted(IMMUTABLE.keys() - {"NovaCronRegion.novacron.io"}))
+@pytest.mark.parametrize("kind", sorted(IMMUTABLE.keys() - CUSTOM_RESOURCES))
 def test_every_row_has_an_accepted_update_and_a_refused_one_for_each_field(kind):
     cases = [update for update in UPDATES.values() if qualified_kind(ObjectId.of(update.old)) == kind]
     refused = [review_of(update) for update in cases if update.is_refused]
@@ -52,3 +54,14 @@ def test_suggested_command_quotes_the_name():
 def test_service_stays_headless_when_its_cluster_ip_is_removed():
     review = review_of(UPDATES["Service: spec.clusterIP: None => spec.clusterIP: null"])
     assert ignored_update(review).startswith("it stays headless")
+
+
+@pytest.mark.parametrize(
+    ("size", "is_refused"), [("2e10", False), ("10.0625Gi", False), ("${SIZE}", False), ("1e9", True)]
+)
+def test_claim_is_refused_only_if_its_size_is_known_to_shrink(size, is_refused):
+    old, new = (
+        [manifest("PersistentVolumeClaim", "data", {"spec": {"resources": {"requests": {"storage": each}}}})]
+        for each in ("10Gi", size)
+    )
+    assert ["cannot shrink" in verdict.detail for verdict in verdicts(old, new)] == [is_refused]

@@ -10,6 +10,7 @@ from typing import Final
 from charts_py.contract.accessors import text
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.workload_kinds import AUTOSCALER_KINDS
 from charts_py.review.breakage.findings import named_references
 from charts_py.review.breakage.triggers import can_change_references
 from charts_py.review.model import APPLICATIONS, CRD, PROJECT, ObjectReview
@@ -81,7 +82,7 @@ def _constraints(review: ObjectReview) -> Iterator[SourceQuery]:
         return
     if not is_built_in(identity.group):
         yield SourceQuery(words=("CustomResourceDefinition", identity.group, identity.kind))
-    if review.is_a(*POD_KINDS, "HorizontalPodAutoscaler.autoscaling"):
+    if review.is_a(*POD_KINDS, *AUTOSCALER_KINDS):
         yield SourceQuery(namespace=identity.namespace, words=("ResourceQuota",))
     if review.old is None and review.is_a("PersistentVolumeClaim"):
         yield SourceQuery(words=("StorageClass", "provisioner"))

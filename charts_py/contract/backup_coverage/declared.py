@@ -11,7 +11,7 @@ from charts_py.contract.accessors import entries, identify, mapping, mappings, s
 from charts_py.contract.grouping import group_by
 from charts_py.contract.labels import NO_BACKUP
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
-from charts_py.contract.pod_templates import TEMPLATE_FIELDS
+from charts_py.contract.workload_kinds import WORKLOAD_KINDS
 
 EXCLUDES_ANNOTATION: Final = "backup.velero.io/backup-volumes-excludes"
 
@@ -97,8 +97,8 @@ def declared_claims(manifests: Iterable[Manifest]) -> list[DeclaredClaim]:
 
 def pod_template(owner: ObjectId, manifest: Manifest) -> Mapping[str, Any]:
     """Return an empty mapping if the object creates no pods."""
-    path = TEMPLATE_FIELDS.get((owner.group, owner.kind))
-    return {} if path is None else mapping(manifest, *path)
+    kind = WORKLOAD_KINDS.get(qualified_kind(owner))
+    return {} if kind is None else mapping(manifest, *kind.template)
 
 
 def _claim_uses(owner: ObjectId, manifest: Manifest) -> Iterator[tuple[tuple[str, str], Mount]]:

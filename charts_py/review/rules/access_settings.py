@@ -17,10 +17,11 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.version_order import is_older, version_numbers
+from charts_py.contract.workload_kinds import ROLLED_OUT
 from charts_py.resources.mesh import client_identity
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.entry_points import added_ranges, covers_every_address
-from charts_py.review.model import REGION, WORKLOADS, ObjectReview
+from charts_py.review.model import REGION, ObjectReview
 from charts_py.review.pod_index import PodIndex, deleted_pods, remaining_pods
 from charts_py.review.rule_registry import on_apply
 
@@ -267,7 +268,7 @@ def _registries(policy: Manifest | None) -> set[str]:
 
 def _updates_workload(review: ObjectReview, name: str) -> bool:
     is_ours = review.object.name == name and review.object.namespace == names.NAMESPACE
-    return is_ours and review.updated and review.is_a(*WORKLOADS)
+    return is_ours and review.updated and review.is_a(*ROLLED_OUT)
 
 
 def _variable(workload: Manifest | None, name: str) -> str | None:

@@ -11,18 +11,15 @@ from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.schema.quantity import is_smaller, parse_quantity
+from charts_py.contract.workload_kinds import AUTOSCALER_KINDS, REPLICATED
 from charts_py.review.ignored_differences import covers, matching_rules
-from charts_py.review.model import POSTGRESQL, REDIS, WORKLOADS, ObjectReview
-from charts_py.review.restart import format_pod_count
+from charts_py.review.model import POSTGRESQL, REDIS, ObjectReview
+from charts_py.review.restart import format_pod_count, rollout_of
 from charts_py.review.rule_registry import on_apply
 
-AUTOSCALERS: Final = ("HorizontalPodAutoscaler.autoscaling", "FederatedHPA.autoscaling.karmada.io")
 _REPLICAS: Final = {
-    **dict.fromkeys(
-        (*WORKLOADS, "ReplicaSet.apps", "OpenTelemetryCollector.opentelemetry.io"), "spec.replicas"
-    ),
+    **dict.fromkeys((*REPLICATED, "OpenTelemetryCollector.opentelemetry.io"), "spec.replicas"),
     **dict.fromkeys((POSTGRESQL, "Pooler.postgresql.cnpg.io"), "spec.instances"),
-    **dict.fromkeys(AUTOSCALERS, "spec.minReplicas"),
     REDIS: "spec.clusterSize",
 }
 _PAUSED: Final[Mapping[str, tuple[tuple[str, ...], Any]]] = {
@@ -38,6 +35,7 @@ _PROBES: Final = {
     "startupProbe": "the liveness probe can restart a container that starts slowly",
     "lifecycle.preStop": "requests reach pods that are shutting down",
 }
+_PEAK_LOAD_ADVICE: Final = "make sure that the new limit covers the peak load"
 _DEFAULT_GRACE_SECONDS: Final = 30
 _LARGE_GROWTH_FACTOR: Final = 2
 
@@ -49,19 +47,13 @@ def scaled_down_or_paused(review: ObjectReview) -> Iterator[Finding]:
     kind = qualified_kind(review.object)
     if path := _REPLICAS.get(kind):
         # A workload without `replicas` leaves the number to an autoscaler or an operator.
-        unset = 1 if kind in AUTOSCALERS else -1
-        old, new = (integer(side, *path.split("."), default=unset) for side in (review.old, review.new))
-        if new == 0 != old and not _has_rollout(review):
+        old, new = (integer(side, *path.split("."), default=-1) for side in (review.old, review.new))
+        if new == 0 != old and not rollout_of(review, review.object):
             yield Finding(
                 RiskRule.SCALED_TO_ZERO, "all of its pods stop", "make sure that nothing depends on them"
             )
         elif 0 < new < old:
-            consequence = f"{path} drops from {old} to {new}"
-            yield Finding(
-                RiskRule.FEWER_PODS_AT_LEAST,
-                consequence,
-                f"make sure that {format_pod_count(new)} can carry the load",
-            )
+            yield _fewer_pods(path, old, new)
     if kind in _PAUSED:
         field, value = _PAUSED[kind]
         before, after = review.old_and_new(field)
@@ -74,29 +66,37 @@ def scaled_down_or_paused(review: ObjectReview) -> Iterator[Finding]:
             )
 
 
-def _has_rollout(review: ObjectReview) -> bool:
-    """Return whether a Rollout runs the pods of this Deployment, which then has none of its own."""
-    identity = review.object
-    return review.is_a("Deployment.apps") and bool(
-        review.region_objects.referring("Rollout", "spec.workloadRef", identity.namespace, identity.name)
-    )
+def _fewer_pods(path: str, old: int, new: int) -> Finding:
+    fix = f"make sure that {format_pod_count(new)} can carry the load"
+    if new == 0:
+        fix = "make sure that its work can wait for the first pod to start"
+    return Finding(RiskRule.FEWER_PODS_AT_LEAST, f"{path} drops from {old} to {new}", fix)
+
+
+@on_apply
+def autoscaler_range_lowered(review: ObjectReview) -> Iterator[Finding]:
+    kind = AUTOSCALER_KINDS.get(qualified_kind(review.object))
+    if kind is None or not review.updated:
+        return
+    old, new = kind.minimum.of(review.old), kind.minimum.of(review.new)
+    if new < old:
+        yield _fewer_pods(f"spec.{kind.minimum.field}", old, new)
+    old, new = kind.maximum.of(review.old), kind.maximum.of(review.new)
+    if new < old:
+        consequence = f"spec.{kind.maximum.field} drops from {old} to {new}"
+        yield Finding(RiskRule.CAPACITY_REDUCED, consequence, _PEAK_LOAD_ADVICE)
 
 
 @on_apply
 def capacity_reduced(review: ObjectReview) -> Iterator[Finding]:
-    fix = "make sure that the new limit covers the peak load"
-    old, new = review.old_and_new("spec.maxReplicas")
-    if review.is_a(*AUTOSCALERS) and is_smaller(new, old):
-        yield Finding(RiskRule.CAPACITY_REDUCED, f"spec.maxReplicas drops from {old} to {new}", fix)
     if path := _LIMITS.get(qualified_kind(review.object)):
         # NovaCron derives its quotas from the workloads, so they shrink only when the workloads do.
         is_derived = review.built_in and review.is_a("ResourceQuota")
         old_limits, new_limits = map(mapping, review.old_and_new(path))
         for name, old in old_limits.items():
             if is_smaller(new := new_limits.get(name), old) and not is_derived:
-                yield Finding(
-                    RiskRule.CAPACITY_REDUCED, f"the limit for {name} drops from {old} to {new}", fix
-                )
+                consequence = f"the limit for {name} drops from {old} to {new}"
+                yield Finding(RiskRule.CAPACITY_REDUCED, consequence, _PEAK_LOAD_ADVICE)
 
 
 @on_apply
@@ -120,7 +120,7 @@ def update_stops_all_pods(review: ObjectReview) -> Iterator[Finding]:
     is_restarted = not review.built_in and any(review.changed("spec.template"))
     if not review.is_a("Deployment.apps") or new != "Recreate":
         return
-    if (old != new or is_restarted) and _may_have_pods(review):
+    if (old != new or is_restarted) and _may_have_pods(review) and not rollout_of(review, review.object):
         yield Finding(
             RiskRule.DOWNTIME_ON_UPDATE,
             "with the Recreate strategy, all pods stop before new ones start",

@@ -10,6 +10,7 @@ from charts_py.contract.accessors import integer, mapping, string_set, text, val
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule
+from charts_py.contract.workload_kinds import ROLLOUT, SURGING
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import ObjectReview
 from charts_py.review.pod_references import CLAIM, references_to
@@ -19,11 +20,16 @@ from charts_py.validation.checks.pods import pod_template
 
 _NEVER_ATTACHED: Final = re.compile(r"local|hostpath|no-provisioner|topolvm|nfs")
 """Volumes of these classes or provisioners either draw all pods to their node, or work on any node."""
+_DEPLOYMENT_FIX: Final = (
+    "set maxSurge: 0 and maxUnavailable: 100%, which stops the old pods first and causes downtime"
+)
+"""Server-side apply refuses a switch to Recreate, because the stored defaults conflict with it."""
+_ROLLOUT_FIX: Final = "use a ReadWriteMany volume, because a Rollout runs both versions at once"
 
 
 @on_apply
 def rolling_update_waits_for_volume(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
-    if not review.is_a("Deployment.apps"):
+    if not review.is_a(*SURGING):
         return
     for identity in sorted(_claims_used_twice(review.new) - _claims_used_twice(review.old)):
         claim = cluster.get(identity)
@@ -38,28 +44,27 @@ def rolling_update_waits_for_volume(review: ObjectReview, cluster: ClusterChange
             RiskRule.ROLLOUT_WAITS_FOR_VOLUME,
             f"a rolling update starts a new pod while the old one holds the {min(modes)} PVC "
             f"{identity.name}, {outcome}",
-            # Server-side apply refuses a switch to Recreate, because the stored defaults conflict with it.
-            "set maxSurge: 0 and maxUnavailable: 100%, which stops the old pods first and causes downtime",
+            _ROLLOUT_FIX if review.is_a(ROLLOUT) else _DEPLOYMENT_FIX,
         )
 
 
-def _claims_used_twice(deployment: Manifest | None) -> set[ObjectId]:
+def _claims_used_twice(workload: Manifest | None) -> set[ObjectId]:
     """Return the PVCs that an old and a new pod must mount at the same time during an update."""
-    pod = pod_template(ObjectId.of(deployment), deployment) if deployment else None
-    if pod is None or not pod.spec.get("volumes") or _can_stop_all_pods(deployment):
+    pod = pod_template(ObjectId.of(workload), workload) if workload else None
+    if pod is None or not pod.spec.get("volumes") or _can_stop_all_pods(workload):
         return set()
     return {reference.target for reference in references_to(CLAIM, pod)}
 
 
-def _can_stop_all_pods(deployment: Manifest | None) -> bool:
-    strategy = mapping(deployment, "spec", "strategy")
-    rolling = mapping(strategy, "rollingUpdate")
+def _can_stop_all_pods(workload: Manifest | None) -> bool:
+    strategy = mapping(workload, "spec", "strategy")
+    rolling = mapping(strategy, "rollingUpdate") or mapping(strategy, "canary")
     if strategy.get("type") == "Recreate" or rolling.get("maxUnavailable") == "100%":
         return True
     unavailable = integer(rolling, "maxUnavailable", default=0)
     if rolling.get("maxSurge") in (0, "0%"):
         unavailable = max(unavailable, 1)
-    return unavailable >= integer(deployment, "spec", "replicas", default=1)
+    return unavailable >= integer(workload, "spec", "replicas", default=1)
 
 
 def _is_attached(claim: Manifest | None, cluster: ClusterChange) -> bool:
@@ -67,9 +72,9 @@ def _is_attached(claim: Manifest | None, cluster: ClusterChange) -> bool:
     return not _NEVER_ATTACHED.search(provisioner or text(claim, "spec", "storageClassName"))
 
 
-def _is_pinned(deployment: Manifest | None) -> bool:
+def _is_pinned(workload: Manifest | None) -> bool:
     """Return whether the pods are kept on one node, where they can share a ReadWriteOnce volume."""
-    pod = mapping(deployment, "spec", "template", "spec")
+    pod = mapping(workload, "spec", "template", "spec")
     return bool(
         pod.get("nodeName")
         or value_at(pod, "nodeSelector", "kubernetes.io/hostname")

@@ -14,11 +14,19 @@ from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
+from charts_py.contract.workload_kinds import (
+    AUTOSCALER_KINDS,
+    LONG_RUNNING,
+    ROLLOUT,
+    autoscaler_kind,
+    scale_target,
+    template_owner,
+)
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import CRD, REDIS, WORKLOADS, ObjectReview
+from charts_py.review.model import CRD, REDIS, ObjectReview
 from charts_py.review.postgresql import is_moved_archive, is_renamed_schedule
+from charts_py.review.restart import autoscalers_of, remaining_workload, rollout_of
 from charts_py.review.rule_registry import on_apply, on_prune
-from charts_py.review.rules.availability import AUTOSCALERS
 from charts_py.review.rules.backups import is_for_recovery
 
 _KEEP_DATA_ADVICE: Final = (
@@ -71,7 +79,7 @@ _DISABLED_ROLE: Final = Finding(
     severity=Severity.WARNING,
 )
 KINDS_WITH_PODS: Final = (
-    *(*WORKLOADS, REDIS, "CronJob.batch", "Pod", "ReplicaSet.apps", "Pooler.postgresql.cnpg.io"),
+    *(*LONG_RUNNING, REDIS, "CronJob.batch", "Pod", "Pooler.postgresql.cnpg.io"),
     *("OpenTelemetryCollector.opentelemetry.io", "VirtualMachine.kubevirt.io"),
 )
 _REDIS_GROUP: Final = "redis.redis.opstreelabs.in"
@@ -140,11 +148,11 @@ _RISK_BY_KIND: Final[Mapping[str, Finding]] = {
 
 @on_prune
 def needed_object_deleted(review: ObjectReview) -> Iterator[Finding]:
-    risk = _RISK_BY_KIND.get(qualified_kind(review.object))
+    risk = _stopped_workload(review) or _RISK_BY_KIND.get(qualified_kind(review.object))
     is_temporary_policy = risk is _ADMISSION and is_for_recovery(review, review.old)
     if risk and not is_temporary_policy and not is_renamed_schedule(review) and not is_moved_archive(review):
         yield risk
-    if review.is_a(*AUTOSCALERS) and not _target_sets_replicas(review):
+    if review.is_a(*AUTOSCALER_KINDS) and not _target_stays_scaled(review):
         yield _AUTOSCALER
     if (
         review.is_a("DatabaseRole.postgresql.cnpg.io")
@@ -162,13 +170,35 @@ def needed_object_deleted(review: ObjectReview) -> Iterator[Finding]:
         yield Finding(RiskRule.MTLS_OPTIONAL, consequence, "keep the PeerAuthentication")
 
 
-def _target_sets_replicas(autoscaler: ObjectReview) -> bool:
-    """Return whether the workload of a removed autoscaler has `spec.replicas` after the change."""
-    reference = mapping(autoscaler.old, "spec", "scaleTargetRef")
-    kind = text(reference, "kind")
-    namespace = autoscaler.object.namespace
-    workloads = autoscaler.region_objects.referring(kind, "metadata", namespace, reference.get("name"))
-    return any(value_at(workload, "spec", "replicas") is not None for workload in workloads)
+def _target_stays_scaled(autoscaler: ObjectReview) -> bool:
+    """Return whether the workload of a removed autoscaler has `spec.replicas` or another autoscaler."""
+    target = scale_target(autoscaler.object, autoscaler.old)
+    replicas = value_at(remaining_workload(autoscaler, target), "spec", "replicas")
+    others = set(map(ObjectId.of, autoscalers_of(autoscaler, target))) - {autoscaler.object}
+    return replicas is not None or bool(others)
+
+
+def _stopped_workload(review: ObjectReview) -> Finding | None:
+    """Return the risk that a removed Rollout leaves the workload of its `workloadRef` without pods."""
+    target = template_owner(review.object, review.old)
+    if not review.is_a(ROLLOUT) or target == review.object:
+        return None
+    workload = remaining_workload(review, target)
+    if workload is None or rollout_of(review, target):
+        return None
+
+    replicas = value_at(workload, "spec", "replicas")
+    was_scaled_down = text(review.old, "spec", "workloadRef", "scaleDown") in ("onsuccess", "progressively")
+    is_stopped = was_scaled_down if replicas is None else replicas == 0
+    is_started = any(autoscaler_kind(each).starts_stopped_target for each in autoscalers_of(review, target))
+    if not is_stopped or is_started:
+        return None
+    return Finding(
+        RiskRule.SCALED_TO_ZERO,
+        f"its pods stop, and {target} stays at zero pods, where an HPA does not scale it",
+        f"first set workloadRef.scaleDown to never and scale {target.name} up in every cluster, "
+        "and then waive this risk",
+    )
 
 
 @on_prune

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.risks import RiskRule
-from charts_py.review.model import WORKLOADS, ObjectReview
+from charts_py.contract.workload_kinds import REPLICATED
+from charts_py.review.model import ObjectReview
 from charts_py.review.rule_registry import on_apply
 
 
@@ -16,7 +17,7 @@ def replicas_reset_to_one(review: ObjectReview) -> Iterator[Finding]:
 
     An autoscaler that the same change adds does not help, because it owns the field only after it has scaled.
     """
-    if not (review.updated and review.is_a(*WORKLOADS, "ReplicaSet.apps")):
+    if not (review.updated and review.is_a(*REPLICATED)):
         return
     old, new = review.old_and_new("spec.replicas")
     if new is not None or not isinstance(old, int) or old <= 1:

@@ -11,8 +11,9 @@ from charts_py.contract.accessors import entries, mapping, mappings, string_map,
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule
+from charts_py.contract.workload_kinds import LONG_RUNNING, ROLLOUT, template_owner
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import WORKLOADS, Effect, ObjectReview
+from charts_py.review.model import Effect, ObjectReview
 from charts_py.review.rule_registry import on_apply
 from charts_py.validation.checks.pods import PodTemplate, pod_template
 
@@ -31,6 +32,8 @@ class _Use:
     key: str
     is_updated: bool
     """Whether the kubelet updates the value in running pods. It does so only for a volume without subPath."""
+    has_stable_pods: bool
+    """Whether the change starts a canary or blue-green rollout, during which the old pods stay."""
 
 
 @on_apply
@@ -42,9 +45,16 @@ def pods_keep_old_config(review: ObjectReview, cluster: ClusterChange) -> Iterat
         return
     frozen: set[ObjectId] = set()
     updated: set[ObjectId] = set()
+    stable: set[ObjectId] = set()
     for use in cluster.index(_uses).get((kind, review.object.namespace, name), ()):
         if use.key == _ALL_KEYS or keys & {use.key, _ALL_KEYS}:
-            (updated if use.is_updated else frozen).add(use.workload)
+            (stable if use.has_stable_pods else updated if use.is_updated else frozen).add(use.workload)
+    if stable and not review.built_in:
+        yield Finding(
+            RiskRule.OLD_CONFIG_IN_USE,
+            f"the stable pods of {_names(stable)} get the new value when they restart, even after an abort",
+            f"give the changed {kind} a new name, so that only the new pods read it",
+        )
     if frozen:
         consequence = f"the running pods of {_names(frozen)} keep the old value"
         yield Finding(RiskRule.OLD_CONFIG_IN_USE, consequence, _FIX, fleet_advice=_FLEET_ADVICE)
@@ -99,16 +109,19 @@ def _differing_keys(review: ObjectReview, *paths: str) -> set[str]:
 
 
 def _uses(cluster: ClusterChange) -> dict[tuple[str, str, str], list[_Use]]:
-    """Index the workloads that do not restart by the kind, namespace and name of each object they read."""
+    """Index the workloads whose old pods stay, by the kind, namespace and name of each object they read."""
     index: dict[tuple[str, str, str], list[_Use]] = {}
-    for manifest in cluster.remaining(*WORKLOADS, "ReplicaSet.apps", "Pod"):
+    in_rollouts = {template_owner(ObjectId.of(each), each) for each in cluster.remaining(ROLLOUT)}
+    for manifest in cluster.remaining(*LONG_RUNNING, "Pod"):
         workload = ObjectId.of(manifest)
         pod = pod_template(workload, manifest)
-        if pod is None or cluster.effect(workload) in _NEW_PODS:
+        effect = cluster.effect(workload)
+        has_stable_pods = effect is Effect.RESTARTED and workload in in_rollouts
+        if pod is None or (effect in _NEW_PODS and not has_stable_pods):
             continue
         for kind, name, key, is_updated in (*_environment_references(pod), *_volume_references(pod)):
-            if not _is_restarted_by_reloader(manifest, kind, name):
-                use = _Use(workload=workload, key=key, is_updated=is_updated)
+            if has_stable_pods or not _is_restarted_by_reloader(manifest, kind, name):
+                use = _Use(workload=workload, key=key, is_updated=is_updated, has_stable_pods=has_stable_pods)
                 index.setdefault((kind, pod.namespace, name), []).append(use)
     return index
 

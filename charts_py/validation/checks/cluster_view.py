@@ -11,9 +11,9 @@ from charts_py.contract.accessors import mapping, string_map, walk
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
-from charts_py.contract.pod_templates import TEMPLATE_FIELDS
 from charts_py.contract.selectors import Selector
 from charts_py.contract.third_party import DEFAULT_KUBERNETES
+from charts_py.contract.workload_kinds import WORKLOAD_KINDS
 from charts_py.validation.checks.built_in_objects import BUILT_IN_NAMESPACES, exists_in_every_cluster
 from charts_py.validation.checks.label_index import LabelIndex
 from charts_py.validation.checks.memo import Memo
@@ -72,7 +72,7 @@ class ClusterView:
 
         self.external: Final = {item.identity: item for item in external}
         self.used_externals: Final[set[ObjectId]] = set()
-        external_workloads = [item for item in external if (item.group, item.kind) in TEMPLATE_FIELDS]
+        external_workloads = [item for item in external if qualified_kind(item.identity) in WORKLOAD_KINDS]
         self._external_pods: Final = group_by(external_workloads, lambda item: item.namespace)
 
         # These caches fill up as the rules run.
@@ -82,7 +82,7 @@ class ClusterView:
 
     def _read_pod_templates(self) -> Iterator[PodTemplate]:
         for identity, manifest in self.objects:
-            if (identity.group, identity.kind) not in TEMPLATE_FIELDS:
+            if qualified_kind(identity) not in WORKLOAD_KINDS:
                 continue
             pod = self.memo.call(_pod_template, manifest, identity)
             if pod is not None:

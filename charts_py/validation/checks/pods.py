@@ -8,8 +8,8 @@ from functools import cached_property
 from typing import Any, Final, Literal
 
 from charts_py.contract.accessors import entries, mapping, mappings, number, string_map, text
-from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.pod_templates import TEMPLATE_FIELDS
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.workload_kinds import LONG_RUNNING, WORKLOAD_KINDS
 from charts_py.validation.checks.rule import suggest
 
 Role = Literal["main", "sidecar", "init", "ephemeral"]
@@ -20,8 +20,6 @@ _ROLES: Final[Mapping[str, Role]] = {
 }
 CONTAINERS: Final = f"{'|'.join(_ROLES)}[]"
 """The path to all containers of a pod, in the syntax of `walk`."""
-
-LONG_RUNNING: Final = {"Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Rollout"}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -64,7 +62,7 @@ class PodTemplate:
     @property
     def long_running(self) -> bool:
         """Whether the pods run indefinitely, unlike those of a Job or a bare Pod."""
-        return self.owner.kind in LONG_RUNNING
+        return qualified_kind(self.owner) in LONG_RUNNING
 
     @cached_property
     def service_account(self) -> str:
@@ -99,11 +97,11 @@ def format_ports(ports: Iterable[tuple[str, int | None]]) -> str:
 
 def pod_template(owner: ObjectId, manifest: Manifest) -> PodTemplate | None:
     """Return the pod template of `manifest`, or None if the object creates no pods."""
-    path = TEMPLATE_FIELDS.get((owner.group, owner.kind))
-    template = {} if path is None else mapping(manifest, *path)
-    if path is None or not (spec := mapping(template, "spec")):
+    kind = WORKLOAD_KINDS.get(qualified_kind(owner))
+    template = {} if kind is None else mapping(manifest, *kind.template)
+    if kind is None or not (spec := mapping(template, "spec")):
         return None
-    field = ".".join(path)
+    field = ".".join(kind.template)
     return PodTemplate(
         owner=owner,
         field=field,

@@ -3,7 +3,7 @@ from typing import Any
 import pytest
 
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.pod_templates import TEMPLATE_FIELDS
+from charts_py.contract.workload_kinds import WORKLOAD_KINDS
 from charts_py.validation.checks.pods import pod_template
 
 SPEC: dict[str, Any] = {
@@ -15,10 +15,11 @@ SPEC: dict[str, Any] = {
 }
 
 
-@pytest.mark.parametrize(("group", "kind"), list(TEMPLATE_FIELDS))
-def test_pod_template_is_extracted_from_every_workload_kind(group: str, kind: str) -> None:
+@pytest.mark.parametrize("name", list(WORKLOAD_KINDS))
+def test_pod_template_is_extracted_from_every_workload_kind(name: str) -> None:
+    kind, _, group = name.partition(".")
     body: dict[str, Any] = {"metadata": {"name": "x", "namespace": "n"}, "spec": SPEC}
-    for step in reversed(TEMPLATE_FIELDS[group, kind]):
+    for step in reversed(WORKLOAD_KINDS[name].template):
         body = {step: body}
     manifest: Manifest = {
         **body,
@@ -28,7 +29,7 @@ def test_pod_template_is_extracted_from_every_workload_kind(group: str, kind: st
     }
     pod = pod_template(ObjectId.of(manifest), manifest)
     assert pod is not None
-    prefix = ".".join(TEMPLATE_FIELDS[group, kind])
+    prefix = ".".join(WORKLOAD_KINDS[name].template)
     assert pod.containers[-1].field == (f"{prefix}.spec.containers[0]" if prefix else "spec.containers[0]")
 
 

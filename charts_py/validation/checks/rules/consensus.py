@@ -11,10 +11,11 @@ from charts_py.contract import names
 from charts_py.contract.accessors import mapping, number, value_at, walk
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES, quorum
+from charts_py.contract.workload_kinds import scale_target, target_field
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pods import PodTemplate
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
-from charts_py.validation.checks.rules.scaling import AUTOSCALERS, REGION, scale_target, target_field
+from charts_py.validation.checks.rules.scaling import AUTOSCALERS, REGION
 
 SIZES: Final = ", ".join(str(size) for size in CONSENSUS_SIZES)
 

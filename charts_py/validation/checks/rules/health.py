@@ -9,15 +9,16 @@ from typing import Final
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import integer, mapping, number, text, texts
 from charts_py.contract.image_reference import Image
-from charts_py.contract.manifest import ObjectId
+from charts_py.contract.manifest import ObjectId, qualified_kind
 from charts_py.contract.scheduling import pod_resources
 from charts_py.contract.schema.quantity import Quantity, is_smaller, parse_quantity
+from charts_py.contract.workload_kinds import REPLICATED, SURGING, autoscaler_kind
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.pods import Container, PodTemplate
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
 from charts_py.validation.checks.rules.consensus import is_consensus, voter_count
 from charts_py.validation.checks.rules.network import service_selector
-from charts_py.validation.checks.rules.scaling import HPA, scale_target, template_owner
+from charts_py.validation.checks.rules.scaling import HORIZONTAL, scaled_template
 
 DEFAULT_GRACE_SECONDS: Final = 30
 """The default time that Kubernetes waits between SIGTERM and SIGKILL."""
@@ -104,7 +105,7 @@ def pre_stop_missing(view: ClusterView) -> Iterator[Problem]:
         if not selectors.is_empty(selector):
             behind_service.update(pod.owner for pod in view.matching_pods(selector, [identity.namespace]))
     for pod in view.pods:
-        if pod.owner.kind not in ("Deployment", "Rollout") or pod.owner not in behind_service:
+        if qualified_kind(pod.owner) not in SURGING or pod.owner not in behind_service:
             continue
         for container in pod.containers:
             pre_stop = mapping(container.spec, "lifecycle", "preStop")
@@ -183,7 +184,7 @@ def limit_below_request(view: ClusterView) -> Iterator[Problem]:
 def quota_too_small(view: ClusterView) -> Iterator[Problem]:
     """Every ResourceQuota has capacity for its namespace's pods.
 
-    The pods are counted at their HPAs' maxReplicas, plus one pod for each rolling update.
+    The pods are counted at their autoscalers' maximum, plus one pod for each rolling update.
     """
     counts = _max_pod_counts(view)
     for identity, manifest in view.of_kinds("ResourceQuota"):
@@ -199,7 +200,7 @@ def quota_too_small(view: ClusterView) -> Iterator[Problem]:
                 message = (
                     f"the quota of {allowed} is less than the {demand} that the namespace's workloads need "
                     "at their maximum scale, so some pods would be rejected. Raise the quota, or lower the "
-                    "HPA's maxReplicas."
+                    "autoscaler's maximum."
                 )
                 yield identity, f"spec.hard[{name}]", message
 
@@ -207,18 +208,18 @@ def quota_too_small(view: ClusterView) -> Iterator[Problem]:
 def _max_pod_counts(view: ClusterView) -> dict[ObjectId, int]:
     counts: dict[ObjectId, int] = {}
     for pod in view.pods:
-        if pod.owner.kind in ("Deployment", "StatefulSet", "ReplicaSet", "Rollout"):
+        if qualified_kind(pod.owner) in REPLICATED:
             counts[pod.owner] = integer(view.by_id[pod.owner], "spec", "replicas", default=1)
         elif not pod.long_running:
             counts[pod.owner] = 1
         if is_consensus(pod):
             counts[pod.owner] = voter_count(view) or counts[pod.owner]
-    for identity, manifest in view.of_kinds(HPA):
-        target = template_owner(view, scale_target(identity, manifest))
+    for identity, manifest in view.of_kinds(HORIZONTAL):
+        target = scaled_template(view, identity, manifest)
         if target in counts:
-            counts[target] = number(manifest, "spec", "maxReplicas") or counts[target]
+            counts[target] = autoscaler_kind(manifest).maximum.of(manifest)
     for owner in counts:
-        if owner.kind in ("Deployment", "Rollout"):
+        if qualified_kind(owner) in SURGING:
             counts[owner] += 1
     return counts
 

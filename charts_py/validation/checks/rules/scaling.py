@@ -2,42 +2,38 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import Any, Final
+from collections.abc import Iterator
+from typing import Final
 
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import mapping, mappings, text, value_at, walk
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.third_party import minor_number
+from charts_py.contract.workload_kinds import (
+    AUTOSCALER_KINDS,
+    HPA,
+    LONG_RUNNING,
+    REPLICATED,
+    VPA,
+    scale_target,
+    target_field,
+    template_owner,
+)
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
 
-HPA, VPA = "HorizontalPodAutoscaler.autoscaling", "VerticalPodAutoscaler.autoscaling.k8s.io"
-AUTOSCALERS: Final = f"{HPA} {VPA}"
+HORIZONTAL: Final = " ".join(AUTOSCALER_KINDS)
+AUTOSCALERS: Final = f"{HORIZONTAL} {VPA}"
 REGION: Final = f"NovaCronRegion.{names.API_GROUP}"
 
 CUSTOM_METRICS: Final = "v1beta1.custom.metrics.k8s.io"
 """The APIService that serves the metrics that pods export."""
 
 
-def scale_target(autoscaler: ObjectId, manifest: Manifest) -> ObjectId:
-    """Return the object that an HPA or VPA scales, whether or not it exists."""
-    return _resolve_reference(mapping(manifest, *target_field(autoscaler).split(".")), autoscaler.namespace)
-
-
-def target_field(autoscaler: ObjectId) -> str:
-    return "spec.scaleTargetRef" if autoscaler.kind == "HorizontalPodAutoscaler" else "spec.targetRef"
-
-
-def _resolve_reference(reference: Mapping[str, Any], namespace: str) -> ObjectId:
-    group, kind = text(reference, "apiVersion").rpartition("/")[0], text(reference, "kind")
-    return ObjectId(group=group, kind=kind, namespace=namespace, name=text(reference, "name"))
-
-
-def template_owner(view: ClusterView, workload: ObjectId) -> ObjectId:
-    """Return the object with the pod template of `workload`. A Rollout may use a Deployment's template."""
-    reference = mapping(view.by_id.get(workload), "spec", "workloadRef")
-    return _resolve_reference(reference, workload.namespace) if reference else workload
+def scaled_template(view: ClusterView, autoscaler: ObjectId, manifest: Manifest) -> ObjectId:
+    """Return the object with the template of the pods that an autoscaler scales."""
+    target = scale_target(autoscaler, manifest)
+    return template_owner(target, view.by_id.get(target))
 
 
 @rule("scale-target-missing", RuleSeverity.REFERENCE)
@@ -56,7 +52,7 @@ def scale_target_missing(view: ClusterView) -> Iterator[Problem]:
 def scale_container_missing(view: ClusterView) -> Iterator[Problem]:
     """Every container that an autoscaler names is one of its target's containers."""
     for identity, manifest in view.of_kinds(AUTOSCALERS):
-        pod = view.template_of(template_owner(view, scale_target(identity, manifest)))
+        pod = view.template_of(scaled_template(view, identity, manifest))
         if pod is None:
             continue
         for field, name in walk(manifest, _CONTAINER_NAME_PATHS):
@@ -70,17 +66,15 @@ _CONTAINER_NAME_PATHS: Final = (
 ACTIVE_VPA_MODES: Final = frozenset(["Auto", "Recreate", "Initial", "InPlaceOrRecreate", "InPlace"])
 """The update modes in which a VPA sets the requests of pods. "Off" only makes recommendations."""
 
-REPLICATED_KINDS: Final = "Deployment.apps StatefulSet.apps ReplicaSet.apps Rollout.argoproj.io"
-
 
 @rule("replicas-owned-elsewhere", RuleSeverity.STYLE)
 def replicas_owned_elsewhere(view: ClusterView) -> Iterator[Problem]:
-    """No workload sets spec.replicas if an HPA or the operator manages its replica count."""
+    """No workload sets spec.replicas if an autoscaler or the operator manages its replica count."""
     owners: dict[ObjectId, str] = {}
-    for hpa, manifest in view.of_kinds(HPA):
-        target = scale_target(hpa, manifest)
-        owners |= {template_owner(view, target): str(target), target: str(hpa)}
-    for identity, manifest in view.of_kinds(REPLICATED_KINDS):
+    for autoscaler, manifest in view.of_kinds(HORIZONTAL):
+        target = scale_target(autoscaler, manifest)
+        owners |= {scaled_template(view, autoscaler, manifest): str(target), target: str(autoscaler)}
+    for identity, manifest in view.of_kinds(" ".join(REPLICATED)):
         if identity.kind == "StatefulSet" and identity.name == names.CONSENSUS:
             owners[identity] = "the operator, from dwcp.acp.nodes"
         if identity in owners and value_at(manifest, "spec", "replicas") is not None:
@@ -94,10 +88,10 @@ def replicas_owned_elsewhere(view: ClusterView) -> Iterator[Problem]:
 
 @rule("scale-target-shared", RuleSeverity.STYLE)
 def scale_target_shared(view: ClusterView) -> Iterator[Problem]:
-    """No two autoscalers of one kind have the same target."""
-    for kind in (HPA, VPA):
+    """No workload has two horizontal autoscalers, or two VPAs."""
+    for kinds in (HORIZONTAL, VPA):
         first: dict[ObjectId, ObjectId] = {}
-        for identity, manifest in view.of_kinds(kind):
+        for identity, manifest in view.of_kinds(kinds):
             target = scale_target(identity, manifest)
             other = first.setdefault(target, identity)
             if other != identity:
@@ -110,8 +104,8 @@ def scale_target_shared(view: ClusterView) -> Iterator[Problem]:
 
 @rule("vpa-beside-hpa", RuleSeverity.STYLE)
 def vpa_beside_hpa(view: ClusterView) -> Iterator[Problem]:
-    """No VPA changes the resource requests of a workload that an HPA scales."""
-    scaled = {scale_target(identity, manifest): identity for identity, manifest in view.of_kinds(HPA)}
+    """No VPA changes the resource requests of a workload that an HPA or a ScaledObject scales."""
+    scaled = {scale_target(identity, manifest): identity for identity, manifest in view.of_kinds(HORIZONTAL)}
     for identity, manifest in view.of_kinds(VPA):
         mode = text(manifest, "spec", "updatePolicy", "updateMode") or "Auto"
         target = scale_target(identity, manifest)
@@ -126,12 +120,12 @@ def vpa_beside_hpa(view: ClusterView) -> Iterator[Problem]:
 @rule("workload-selectors-overlap", RuleSeverity.STYLE)
 def workload_selectors_overlap(view: ClusterView) -> Iterator[Problem]:
     """No workload's selector matches the pods of another workload, as their controllers could conflict."""
-    for identity, manifest in view.of_kinds(f"{REPLICATED_KINDS} DaemonSet.apps"):
+    for identity, manifest in view.of_kinds(" ".join(LONG_RUNNING)):
         selector = mapping(manifest, "spec", "selector")
         if selectors.is_empty(selector):
             continue
         for pod in view.matching_pods(selector, [identity.namespace]):
-            if pod.owner != identity:
+            if pod.owner not in (identity, template_owner(identity, manifest)):
                 message = (
                     f"{selectors.render(selector)} also selects the pods of {pod.owner}. Give each workload "
                     "a unique label value. A selector is immutable, so an existing workload must be "

@@ -35,3 +35,32 @@ def test_single_voter_region_or_internal_api_may_run_one_pod(baseline, voters, p
     if not public:
         baseline.put("Gateway.networking.istio.io novacron/public", "", None)
     assert baseline.locations("api-replicas-out-of-range") == []
+
+
+def test_rollout_may_select_the_pods_of_its_workload_ref(baseline):
+    baseline.add(
+        "{apiVersion: argoproj.io/v1alpha1, kind: Rollout, metadata: {name: api, namespace: novacron},"
+        f" spec: {{selector: {baseline.get(API)['spec']['selector']}}}}}"
+    )
+    rollout = "Rollout.argoproj.io novacron/api"
+    assert baseline.locations("workload-selectors-overlap") == [(rollout, "spec.selector")]
+    baseline.put(rollout, "spec.workloadRef", baseline.get(HPA)["spec"]["scaleTargetRef"])
+    assert baseline.locations("workload-selectors-overlap") == []
+
+
+def test_scaled_object_is_checked_like_an_hpa(baseline):
+    baseline.add(
+        "{apiVersion: keda.sh/v1alpha1, kind: ScaledObject, metadata: {name: api, namespace: novacron},"
+        " spec: {scaleTargetRef: {name: novacron-api}}}"
+    )
+    scaled_object = "ScaledObject.keda.sh novacron/api"
+    reference = [(scaled_object, "spec.scaleTargetRef")]
+    assert baseline.locations("scale-target-shared") == reference
+    assert baseline.locations("scale-target-missing") == []
+
+    baseline.put(HPA, "", None)
+    baseline.put(API, "spec.replicas", 2)
+    assert baseline.locations("replicas-owned-elsewhere") == [(API, "spec.replicas")]
+
+    baseline.put(scaled_object, "spec.scaleTargetRef.name", "novacron-ap")
+    assert baseline.locations("scale-target-missing") == reference

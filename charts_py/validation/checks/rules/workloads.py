@@ -8,6 +8,7 @@ from typing import Final
 from charts_py.contract import labels, selectors
 from charts_py.contract.access.ports import CONTAINER_PORTS
 from charts_py.contract.accessors import mapping, text, texts, value_at, walk
+from charts_py.contract.workload_kinds import ROLLED_OUT
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.pods import CONTAINERS
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule, suggest
@@ -63,9 +64,7 @@ def probe_port_missing(view: ClusterView) -> Iterator[Problem]:
 @rule("workload-selector-mismatch", RuleSeverity.ERROR, refused=True, per_object=True)
 def workload_selector_mismatch(view: ClusterView) -> Iterator[Problem]:
     """Every workload's selector matches the labels of its own pod template."""
-    for identity, manifest in view.of_kinds(
-        "Deployment.apps StatefulSet.apps DaemonSet.apps Rollout.argoproj.io"
-    ):
+    for identity, manifest in view.of_kinds(" ".join(ROLLED_OUT)):
         selector = mapping(manifest, "spec", "selector")
         pod = view.template_of(identity)
         if pod is not None and (selectors.is_empty(selector) or not selectors.matches(selector, pod.labels)):
