@@ -228,11 +228,15 @@ def with_app_cause(finding: Finding, sources: Collection[AppSource]) -> Finding:
     changes = [entry for entry in sources if entry.action != "created"]
     object_changes = [entry for entry in changes if entry.object == finding.object]
     candidates = (
-        # A finding about an unknown key is located at the parent, and names the key in its message.
-        *(entry for entry in object_changes if _is_named_in_message(entry.field, finding)),
+        # A finding about an unknown key is located at the parent.
+        *(entry for entry in object_changes if _is_rejected(entry.field, finding)),
         source_of(sources, finding.object, finding.field),
         *(entry for entry in sources if entry.object == finding.object),
-        *(entry for entry in (*changes, *sources) if entry.object.name in finding.message),
+        *(
+            entry
+            for entry in (*changes, *sources)
+            if finding.target and entry.object.name == finding.target.name
+        ),
         *(entry for entry in changes if entry.object.name == finding.object.name),
         *changes,
         *sources,
@@ -246,10 +250,6 @@ def with_app_cause(finding: Finding, sources: Collection[AppSource]) -> Finding:
     )
 
 
-def _is_named_in_message(field: str, finding: Finding) -> bool:
+def _is_rejected(field: str, finding: Finding) -> bool:
     parent, _, key = field.rpartition(".")
-    return (
-        bool(key)
-        and parent == finding.field
-        and re.search(rf"\b{re.escape(key)}\b", finding.message) is not None
-    )
+    return bool(key) and parent == finding.field and key in (*finding.rejected, finding.missing)

@@ -143,7 +143,7 @@ def _waiver_cause(file: FleetSource, finding: Finding) -> Cause:
     Findings about a whole environment always concern a waiver.
     """
     for position, waiver in enumerate(file.environment.waivers):
-        if waiver.object in (str(finding.object), finding.object.name) and waiver.rule in finding.message:
+        if waiver.object in (str(finding.object), finding.object.name) and waiver.rule in finding.rejected:
             return _cause_at(file, ("waivers", position))
     return _cause_at(file, ("waivers",))
 

@@ -58,8 +58,9 @@ def _steps_to_field(patch: Any, value: Any, finding: Finding) -> KeyPath:
         if steps[-2:-1] in (["containers"], ["initContainers"]) and not value_at(value, "image"):
             return tuple(steps)
 
-    # A finding about an unknown key is located at the parent, and names the key in its message.
-    named = [key for key in patch if repr(key) in finding.message] if isinstance(patch, dict) else []
+    # A finding about an unknown key is located at the parent.
+    keys = patch if isinstance(patch, dict) else ()
+    named = [key for key in keys if key in (*finding.rejected, finding.missing)]
     return (*steps, *named[:1])
 
 

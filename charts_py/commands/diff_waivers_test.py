@@ -65,9 +65,9 @@ def test_argo_cd_object_needs_a_waiver_in_its_environment_or_in_all(environment,
 
 
 def test_risk_says_that_its_waiver_has_expired() -> None:
-    waiver = {"rule": RISK.rule.id, "object": str(OBJECT), "reason": "planned", "expires": "2030-01-14"}
+    waiver = {"rule": RISK.rule, "object": str(OBJECT), "reason": "planned", "expires": "2030-01-14"}
     verdict = Verdict(
         clusters=("lab/one",), object=OBJECT, effect=Effect.PRUNED, detail="", changes=(), risks=(RISK,)
     )
     (risk,) = apply_waivers(verdict, {"lab": [waiver]}, TODAY).risks
-    assert risk.consequence == f"{RISK.consequence} (its waiver expired on 2030-01-14)"
+    assert risk.problem == f"{RISK.problem} (its waiver expired on 2030-01-14)"

@@ -22,9 +22,22 @@ def exit_code(outcome: SynthResult) -> int:
 
 
 def to_json(outcome: SynthResult) -> dict[str, Any]:
-    findings = [{**asdict(finding), "object": str(finding.object)} for finding in outcome.findings]
+    findings = list(map(_finding_json, outcome.findings))
     unusable = [problem.to_json() for problem in outcome.unusable]
     return {**asdict(outcome), "findings": findings, "unusable": unusable}
+
+
+def _finding_json(finding: Finding) -> dict[str, Any]:
+    return {
+        "rule": finding.rule,
+        "cluster": finding.cluster,
+        "object": str(finding.object),
+        "field": finding.field,
+        "message": finding.message,
+        "cause": asdict(finding.cause) if finding.cause else None,
+        "severity": finding.severity,
+        "chart": finding.chart,
+    }
 
 
 def format_text(outcome: SynthResult, request: Request) -> str:

@@ -12,7 +12,7 @@ import dataclasses
 import re
 from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass, replace
-from enum import StrEnum
+from enum import Enum, StrEnum, auto
 from typing import Final
 
 from charts_py.contract.manifest import ObjectId
@@ -41,6 +41,16 @@ class Severity(StrEnum):
 
 
 _RANKS: Final[dict[str, int]] = {severity: rank for rank, severity in enumerate(Severity)}
+
+
+class Defect(Enum):
+    """How a value violates its schema, where that decides whether the API server refuses it."""
+
+    WRONG_TYPE = auto()
+    UNKNOWN_FIELDS = auto()
+    MISSING_FIELD = auto()
+    REPEATED_ENTRY = auto()
+
 
 NO_OBJECT: Final = ObjectId(group="", kind="", namespace="", name="")
 """The subject of a finding about a file or a whole change, and of a risk, whose verdict names the object."""
@@ -120,10 +130,15 @@ class Finding:
     """The other object that the finding is about, such as the one that a reference names."""
 
     missing: str = ""
-    """The key, port or name that is not found. It is empty if `target` itself does not exist."""
+    """The key, port, selector or name that leads nowhere. It is empty if `target` itself does not exist."""
 
     candidates: tuple[str, ...] = ()
     """The keys, ports or names that exist instead."""
+
+    rejected: tuple[str, ...] = ()
+    """The values or keys that the rule rejects, if `field` does not lead to them. Never a secret."""
+
+    defect: Defect | None = None
 
     fleet_advice: str = ""
     """The continuation of `fix` that applies only in a fleet repository."""

@@ -29,7 +29,7 @@ def waive_risks(verdict: Verdict, waiver_lists: Sequence[Sequence[Waiver]], toda
             earliest = min(matches, key=lambda match: match.expires)
             risk = risk.waived(earliest.expires, earliest.reason)
         elif expired := _expired(chain.from_iterable(waiver_lists), risk, verdict, today):
-            risk = replace(risk, consequence=f"{risk.consequence} (its waiver expired on {expired.expires})")
+            risk = replace(risk, problem=f"{risk.problem} (its waiver expired on {expired.expires})")
         risks.append(risk)
 
     risks.sort(key=lambda risk: risk.severity, reverse=True)
@@ -39,5 +39,5 @@ def waive_risks(verdict: Verdict, waiver_lists: Sequence[Sequence[Waiver]], toda
 def _expired(
     waivers: Iterable[Waiver], risk: Finding, verdict: Verdict, today: datetime.date
 ) -> Waiver | None:
-    matching = (each for each in waivers if each.matches(risk.rule.id, str(verdict.object)))
+    matching = (each for each in waivers if each.matches(risk.rule, str(verdict.object)))
     return next((each for each in matching if each.is_expired(today)), None)

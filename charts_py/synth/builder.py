@@ -40,7 +40,6 @@ from charts_py.synth.team_backups import with_team_backups
 from charts_py.synth.user_app import AppOutput, UserApp
 from charts_py.synth.volume_policy import with_final_volume_policy
 from charts_py.validation.checks.custom_rules import custom_findings
-from charts_py.validation.checks.rule import Problem
 from charts_py.validation.schemas.check import SchemaCheck
 
 _SWITCH_INTERVAL_SECONDS: Final = 0.0002
@@ -68,7 +67,7 @@ class BuildResult:
     unpinned_releases: Sequence[str] = ()
     app_warnings: Sequence[str] = ()
     helm_calls: Sequence[HelmCall] = ()
-    ignored_dependencies: Sequence[Problem] = ()
+    ignored_dependencies: Sequence[Finding] = ()
     application_dependencies: frozenset[tuple[str, str]] = frozenset()
     """Each Application that depends on another one, with that Application."""
     sources: Sequence[AppSource] = ()

@@ -22,7 +22,6 @@ from charts_py.synth.progress import Progress
 from charts_py.synth.second_build import SecondBuild
 from charts_py.validation.checks import registry, severity, synced_objects
 from charts_py.validation.checks.memo import Memo
-from charts_py.validation.checks.rule import to_finding
 from charts_py.validation.schemas.check import SchemaCheck
 
 if TYPE_CHECKING:
@@ -157,8 +156,8 @@ def region_findings(
         *registry.check_file_count(region.path, len(built.manifests), list(built.objects)),
     ]
     findings = [finding for finding in findings if not _is_about_custom_rule(finding, built)]
-    for problem in built.ignored_dependencies:
-        findings.append(to_finding(registry.DEPENDENCY_IGNORED, region.path, problem))
+    for ignored in built.ignored_dependencies:
+        findings.append(replace(ignored, rule=registry.DEPENDENCY_IGNORED, cluster=region.path))
     findings = [replace(finding, chart=built.charts.get(finding.object, "")) for finding in findings]
     own_objects = user_objects(region) | built.created
     if findings and region.runtime and not _has_core_workloads(built):

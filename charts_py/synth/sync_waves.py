@@ -14,6 +14,7 @@ from charts_py.causes.attribution import PlacedObject
 from charts_py.contract import labels
 from charts_py.contract.accessors import mapping, text, walk
 from charts_py.contract.argocd import objects as argo
+from charts_py.contract.finding import Finding
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
@@ -23,7 +24,7 @@ from charts_py.resources.region_layers import LAYERS
 from charts_py.synth.dependency_graph import DependencyCycleError, Vertex, sorted_vertices
 from charts_py.synth.placement import InvalidObjectError
 from charts_py.validation.checks.pods import pod_template
-from charts_py.validation.checks.rule import Problem
+from charts_py.validation.checks.rule import violation
 
 Dependencies = Sequence[tuple[str, str]]
 """The construct paths of each dependent construct and of the construct that it requires."""
@@ -50,7 +51,7 @@ _PHASES: Final = {"PreSync": _Phase.PRE_SYNC, "Sync": _Phase.SYNC, "PostSync": _
 
 class Ordering(NamedTuple):
     objects: list[PlacedObject]
-    problems: list[Problem]
+    problems: list[Finding]
     """The dependencies that Argo CD will not respect."""
     application_dependencies: frozenset[tuple[str, str]]
     """Pairs of a dependent and a required Application, as `application_layer` names them."""
@@ -82,7 +83,7 @@ def with_sync_waves(region: Region, objects: Sequence[PlacedObject], dependencie
 
 def _by_application(
     objects: Sequence[PlacedObject], by_application: Mapping[str, Sequence[int]], dependencies: Dependencies
-) -> tuple[dict[str, list[tuple[str, str]]], set[tuple[str, str]], list[Problem]]:
+) -> tuple[dict[str, list[tuple[str, str]]], set[tuple[str, str]], list[Finding]]:
     """Return the dependencies within each Application, the pairs of dependent Applications, and problems."""
     first_objects: dict[str, dict[str, Manifest]] = {}
     for application, positions in by_application.items():
@@ -107,11 +108,11 @@ def _by_application(
                         f"{application} and {other} independently. Remove the dependency, and make the "
                         "workload retry until the other one is available."
                     )
-                    problems.append((ObjectId.of(manifest), "", message))
+                    problems.append(violation(ObjectId.of(manifest), "", message))
     return within, pairs, problems
 
 
-def _waves(members: Sequence[PlacedObject], dependencies: Dependencies, problems: list[Problem]) -> list[int]:
+def _waves(members: Sequence[PlacedObject], dependencies: Dependencies, problems: list[Finding]) -> list[int]:
     """Return the wave of each object of one Application, and append the conflicts to `problems`."""
     waves = [0] * len(members)
     earliest: dict[Vertex, dict[_Phase, int]] = {}  # the first wave of each phase that follows the vertex
@@ -128,7 +129,7 @@ def _waves(members: Sequence[PlacedObject], dependencies: Dependencies, problems
     return waves
 
 
-def _schedule(manifest: Manifest, limits: dict[_Phase, int], problems: list[Problem]) -> int:
+def _schedule(manifest: Manifest, limits: dict[_Phase, int], problems: list[Finding]) -> int:
     """Return the wave of an object, and raise `limits` for the objects that depend on it."""
     phase, fixed, kind = _phase(manifest), _fixed_wave(manifest), manifest["kind"]
     if phase is None:
@@ -136,7 +137,7 @@ def _schedule(manifest: Manifest, limits: dict[_Phase, int], problems: list[Prob
     wave = max(0, limits.get(phase, 0)) if fixed is None else fixed
     conflict = "" if kind in _EARLY_KINDS else _conflict(phase, wave, limits)
     if conflict:
-        problems.append((ObjectId.of(manifest), "metadata.annotations", conflict))
+        problems.append(violation(ObjectId.of(manifest), "metadata.annotations", conflict))
     if kind not in _HOISTED_KINDS:
         next_wave = wave if kind in _EARLY_KINDS else wave + 1
         limits[phase] = max(next_wave, limits.get(phase, next_wave))

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Final
 
 from charts_py.application_sets.generators import MAIN_BRANCHES
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
@@ -18,11 +16,10 @@ from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.review.breakage.rating import finding_risk, most_severe
 from charts_py.review.model import APPLICATIONS, PROJECT, Effect, ObjectReview
 from charts_py.validation.checks.refusals import REFUSAL_RULES
-from charts_py.validation.checks.rules.argocd import project_missing
+from charts_py.validation.checks.rules.argocd import destination_not_allowed, project_missing
 
 _Key = tuple[str, ObjectId]
 """A cluster and an object in it."""
-_ALLOWED_REPOSITORIES: Final = re.compile(r" allows .*, not ")
 
 
 def project_risks(
@@ -90,7 +87,8 @@ def _is_proven(result: ApplicationFinding, culprit: ObjectReview) -> bool:
 
 def _identity(result: ApplicationFinding) -> Hashable:
     finding = result.finding
-    return finding.rule, finding.cluster, _ALLOWED_REPOSITORIES.sub("", finding.message)
+    facts = finding.target, finding.missing, finding.rejected
+    return finding.rule, finding.cluster, result.application.name, *facts
 
 
 def _culprit(result: ApplicationFinding, changed: Mapping[_Key, ObjectReview]) -> ObjectReview | None:
@@ -99,7 +97,7 @@ def _culprit(result: ApplicationFinding, changed: Mapping[_Key, ObjectReview]) -
     application = result.application
     own_objects = [review for review in changed.values() if review.application == application.name]
     for review in own_objects:
-        if review.old is None and f" syncs {review.object}," in finding.message:
+        if review.old is None and review.object == finding.target:
             return review
 
     candidates = [ObjectId.of(application.manifest), application.owner]
@@ -115,7 +113,7 @@ def _culprit(result: ApplicationFinding, changed: Mapping[_Key, ObjectReview]) -
             return review
 
     for review in own_objects:
-        if f" namespace {review.object.namespace}." in finding.message:
+        if finding.rule == destination_not_allowed.id and review.object.namespace == finding.rejected[-1]:
             return review
     return own_objects[0] if own_objects else None
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from functools import cached_property
 from typing import Final, NamedTuple
 
@@ -22,10 +23,9 @@ from charts_py.contract.grouping import group_by
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.text_encoding import decode
-from charts_py.review.breakage.substitutions import has_substitution
+from charts_py.review.breakage.substitutions import depends_on_substitution
 from charts_py.validation.argocd_project import allows_application_namespace
 from charts_py.validation.checks import argocd_view, registry
-from charts_py.validation.checks.rule import to_finding
 from charts_py.validation.checks.rules import argocd
 
 _RULES: Final = (
@@ -127,14 +127,12 @@ class _InstanceChecker:
 
         findings = []
         for rule in _RULES:
-            findings += [to_finding(rule.id, self._instance, problem) for problem in rule.check(view)]
-        for rule_id, field, message in _problems(application, self._revision, project):
-            findings.append(
-                Finding(rule_id, message, cluster=self._instance, object=application.owner, field=field)
-            )
+            findings += rule.findings(view, self._instance)
+        for finding in _problems(application, self._revision, project):
+            findings.append(replace(finding, cluster=self._instance, object=application.owner))
 
         for finding in findings:
-            if not has_substitution(finding.message.replace(application.name, "", 1)):
+            if not depends_on_substitution(finding, None):
                 placed = self._placed(application.definition)
                 if project is not None and finding.object == project.identity:
                     placed = project
@@ -145,17 +143,14 @@ class _InstanceChecker:
     def repeated_names(self, applications: Sequence[DiscoveredApplication]) -> Iterator[ApplicationFinding]:
         for first, *others in group_by(applications, lambda each: (each.definition, each.name)).values():
             if others:
-                message = (
-                    f"it generates the Application {first.name} {len(others) + 1} times, which Argo CD "
-                    "refuses. Make the name in its template unique."
-                )
-                field = "spec.template.metadata.name"
                 finding = Finding(
                     registry.APPLICATION_REPEATED,
-                    message,
+                    f"it generates the Application {first.name} {len(others) + 1} times, which Argo CD "
+                    "refuses",
+                    "make the name in its template unique",
                     cluster=self._instance,
                     object=first.owner,
-                    field=field,
+                    field="spec.template.metadata.name",
                 )
                 yield ApplicationFinding(finding, self._placed(first.definition), first)
 
@@ -204,22 +199,26 @@ class _InstanceChecker:
 
 def _problems(
     application: DiscoveredApplication, revision: RepositoryRevision, project: PlacedManifest | None
-) -> Iterator[tuple[str, str, str]]:
-    """Yield the rule, the field and the message for a missing directory and for a forbidden namespace."""
+) -> Iterator[Finding]:
+    """Yield the findings about a missing directory and a forbidden namespace, without their object."""
     for path in revision.missing_directories(application):
-        message = f"Application {application.name}: the directory {path} does not exist. Correct the path."
-        yield argocd.path_missing.id, f"{_spec_field(application)}.source.path", message
+        problem = f"Application {application.name}: the directory {path} does not exist"
+        field = f"{_spec_field(application)}.source.path"
+        yield Finding(argocd.path_missing.id, problem, "correct the path", field=field, missing=path)
     namespace = application.owner.namespace
     name = text(application.manifest, "spec", "project")
     # An AppProject is always in the namespace of Argo CD, where every Application is allowed.
     if not namespace or project is None or project.identity.namespace in ("", namespace):
         return
     if not allows_application_namespace(mapping(project.manifest, "spec"), namespace):
-        message = (
+        yield Finding(
+            registry.APPLICATION_NAMESPACE,
             f"project {name} does not allow Applications in the namespace {namespace}, so Argo CD does not "
-            "sync it. Add the namespace to the project's sourceNamespaces."
+            "sync it",
+            "add the namespace to the project's sourceNamespaces",
+            field="metadata.namespace",
+            rejected=(name, namespace),
         )
-        yield registry.APPLICATION_NAMESPACE, "metadata.namespace", message
 
 
 def _with_defaults(project: Manifest) -> Manifest:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 from typing import Final, NamedTuple
@@ -21,7 +21,7 @@ from charts_py.review.model import CRD, Effect, ObjectReview
 from charts_py.validation.checks import registry
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.memo import Memo
-from charts_py.validation.checks.rule import Rule, RuleSeverity
+from charts_py.validation.checks.rule import Rule, RuleSeverity, violation
 from charts_py.validation.schemas import bundled
 from charts_py.validation.schemas.check import RULE_MISSING, SchemaCheck
 from charts_py.validation.schemas.structural import SchemaError
@@ -50,7 +50,6 @@ RULES: Final = {rule.id: rule for rule in registry.RULES if _finds_faults(rule)}
 
 _LIST_INDEX: Final = re.compile(r"\[\d+\]")
 _KUSTOMIZE_HASH: Final = re.compile(r"-[245-9bcdfghkmt]{10}\b")
-_ALTERNATIVES: Final = re.compile(r" \(available: [^)]*\)|; (it declares|it has|the declared ports) .*")
 
 Objects = Mapping[ObjectId, Manifest]
 
@@ -68,26 +67,29 @@ class Fault:
     """A finding that can be recognized in another revision."""
 
     finding: Finding
-    target: ObjectId | None = None
-    """The missing object, if the finding is about a reference by name."""
+
+    @property
+    def target(self) -> ObjectId | None:
+        """The missing object, if the finding is about a reference by name."""
+        return None if self.finding.missing else self.finding.target
 
     @property
     def place(self) -> Place:
         return Place(self.finding.rule, self.finding.object, _LIST_INDEX.sub("[]", self.finding.field))
 
     @property
-    def key(self) -> tuple[Place, str]:
-        """Equal for the same fault, even if its message lists other alternatives or totals."""
-        if self.finding.rule == "quota-too-small":
-            return self.place, ""
-        message = _ALTERNATIVES.sub("", self.finding.message)
-        if self.target is None:
-            message = _KUSTOMIZE_HASH.sub("", message)
-        return self.place, message
+    def key(self) -> Hashable:
+        """Equal for the same fault, even if it has other candidates or totals."""
+        finding = self.finding
+        if self.target is not None or finding.rule == "quota-too-small":
+            return self.place, self.target
+        if finding.missing:
+            return self.place, _KUSTOMIZE_HASH.sub("", f"{finding.target} {finding.missing}")
+        return self.place, finding.problem  # It only tells the faults of one place apart.
 
 
 class RevisionView(ClusterView):
-    """The objects of one revision. It remembers which object each message reports as missing."""
+    """The objects of one revision."""
 
     def __init__(
         self,
@@ -100,17 +102,13 @@ class RevisionView(ClusterView):
         super().__init__(
             list(objects.items()), undefined, kubernetes or Region.kubernetes, memo, in_fleet=False
         )
-        self._targets: dict[str, ObjectId] = {}
 
-    def missing_message(self, target: ObjectId) -> str:
-        message = f"no manifest creates {target}."
-        self._targets[message] = target
-        return message
+    def missing_object(self, owner: ObjectId, field: str, target: ObjectId) -> Finding:
+        """Omit the candidates, which take long to find. Most missing objects are never reported."""
+        return violation(owner, field, f"no manifest creates {target}", target=target)
 
     def faults(self, rules: Iterable[Rule]) -> Iterator[Fault]:
-        for rule in rules:
-            for owner, field, message in rule.check(self):
-                yield Fault(Finding(rule.id, message, object=owner, field=field), self._targets.get(message))
+        return (Fault(finding) for rule in rules for finding in rule.findings(self))
 
 
 def named_references(manifest: Manifest | None) -> set[ObjectId]:
@@ -209,8 +207,9 @@ def _check_all_fields(objects: Objects, crds: Sequence[Manifest], version: str) 
         manifests = _schema_check().drop_unset_nulls(version, [*crds, *objects.values()])
         findings = _schema_check().run("", version, manifests)
     except SchemaError as error:
-        message = f"its fields were not validated, because {error}. Correct the CRD."
-        yield from (Finding(RULE_MISSING, message, object=identity, field="kind") for identity in objects)
+        problem = f"its fields were not validated, because {error}"
+        for identity in objects:
+            yield Finding(RULE_MISSING, problem, "correct the CRD", object=identity, field="kind")
         return
 
     for finding in findings:
@@ -221,8 +220,8 @@ def _check_all_fields(objects: Objects, crds: Sequence[Manifest], version: str) 
             yield finding
         elif is_built_in(identity.group) or identity.group == "extensions":
             kind = f"{objects[identity]['apiVersion']} {identity.kind}"
-            message = f"Kubernetes {version} does not serve {kind}. Correct apiVersion and kind."
-            yield replace(finding, field="apiVersion", problem=message)
+            problem = f"Kubernetes {version} does not serve {kind}"
+            yield replace(finding, field="apiVersion", problem=problem, fix="correct apiVersion and kind")
         else:
             yield from _check_metadata(identity, objects[identity], version)
 
@@ -230,8 +229,9 @@ def _check_all_fields(objects: Objects, crds: Sequence[Manifest], version: str) 
 def _check_metadata(identity: ObjectId, manifest: Manifest, version: str) -> Iterator[Finding]:
     """Check an object without a schema. The `metadata` of every kind has the same fields as a ConfigMap's."""
     stand_in = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": manifest["metadata"]}
-    for finding in _schema_check().run("", version, _schema_check().drop_unset_nulls(version, [stand_in])):
-        yield replace(finding, object=identity, problem=finding.problem.replace("v1 ConfigMap", "ObjectMeta"))
+    manifests = _schema_check().drop_unset_nulls(version, [stand_in])
+    for finding in _schema_check().run("", version, manifests, schema_name="ObjectMeta"):
+        yield replace(finding, object=identity)
 
 
 def crds_by_kind(view: ClusterView) -> dict[tuple[str, str], ObjectId]:

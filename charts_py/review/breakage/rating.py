@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from charts_py.contract.accessors import mapping, walk
-from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.finding import Defect, Finding, Severity
 from charts_py.contract.kinds import is_built_in, is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import pluralize
@@ -15,10 +15,10 @@ from charts_py.contract.risks import RiskRule
 from charts_py.review.breakage.controllers import may_create, text_values
 from charts_py.review.breakage.culprits import CulpritFinder
 from charts_py.review.breakage.findings import Fault, ValidatedChange, crds_by_kind, named_references
-from charts_py.review.breakage.substitutions import has_substitution
+from charts_py.review.breakage.substitutions import depends_on_substitution, has_substitution
 from charts_py.review.model import ObjectReview
 from charts_py.validation.checks.refusals import REFUSAL_RULES, is_about_port_number, is_refusal
-from charts_py.validation.schemas.check import RULE, RULE_MISSING, is_about_type
+from charts_py.validation.schemas.check import RULE, RULE_MISSING
 
 _CONFLICTS: Final = ("quota-too-small", "secret-made-twice", "scale-target-shared", "pdb-overlap")
 _KEY_RULES: Final = ("config-map-key-missing", "secret-key-missing")
@@ -35,7 +35,6 @@ _OFTEN_OUTSIDE_GIT: Final = (
 )
 """These references usually lead to the cluster's own components, so they count only once they break."""
 _MAX_RISKS_PER_OBJECT: Final = 5
-_SENTENCE_END: Final = re.compile(r"\. (?=[A-Z])")
 
 
 def risks_by_culprit(change: ValidatedChange) -> dict[ObjectId, list[Finding]]:
@@ -66,15 +65,13 @@ def most_severe(risks: list[Finding]) -> list[Finding]:
 
 def finding_risk(rule: RiskRule, finding: Finding, culprit: ObjectId, subject: str = "") -> Finding:
     """Word a finding as a risk of the object that causes it."""
-    problem, *advice = _SENTENCE_END.split(finding.message.removesuffix("."))
+    problem = finding.problem.rstrip(".")
     subject = subject or _subject(finding, culprit)
 
     if finding.object != culprit and rule is RiskRule.REFERENCE_BROKEN:
         fix = "keep what that object refers to, or update or remove that object in the same change"
-    elif advice:
-        fix = advice[0][0].lower() + advice[0][1:]
     else:
-        fix = "correct the manifest"
+        fix = finding.fix or "correct the manifest"
 
     if finding.rule != RULE:  # A schema's message already names the schema.
         problem += f" ({finding.rule})"
@@ -137,13 +134,10 @@ class _Rater:
     def _has_unknown_value(self, fault: Fault) -> bool:
         finding = fault.finding
         manifest = self._change.after.by_id[finding.object]
-        if has_substitution(finding.object.name) or has_substitution(
-            finding.message.partition("(available")[0]
-        ):
+        if has_substitution(finding.object.name) or depends_on_substitution(finding, manifest):
             return True
         if finding.rule != RULE:
             return False
-        # The message of a schema finding hides the values of a Secret.
         is_secret = finding.object.kind == "Secret"
         return is_sops_encrypted(manifest) or (is_secret and has_substitution(str(manifest)))
 
@@ -158,7 +152,7 @@ class _Rater:
         has_crd = (owner.group, owner.kind) in self._change.after.derived(crds_by_kind)
         if finding.rule in (RULE, "namespace-not-given") and not is_built_in(owner.group) and not has_crd:
             # The cluster's version of the CRD may have other fields and values, but a field keeps its type.
-            return is_about_type(finding)
+            return finding.defect is Defect.WRONG_TYPE
 
         review = self._change.changed.get(owner)
         is_server_side = review is not None and bool(review.application) and not review.client_side_apply
@@ -179,19 +173,13 @@ class _Rater:
 
     def _contradicts_its_target(self, finding: Finding) -> bool:
         """Return whether a pod reads a key that an object in Git lacks, although it lists all of its keys."""
-        if finding.rule not in _KEY_RULES or "(available" not in finding.message:
+        if finding.rule not in _KEY_RULES or not finding.candidates:
             return False
         if finding.field.endswith(".subPath"):
             return False  # The pod still starts, and may never read that file.
 
         # Programs often add keys to a plain Secret, as Argo CD does to argocd-secret.
-        for identity, _ in self._change.after.of_kinds("Secret"):
-            if (
-                identity.namespace == finding.object.namespace
-                and f"Secret {identity.name} " in finding.message
-            ):
-                return False
-        return True
+        return finding.rule != "secret-key-missing" or finding.target not in self._change.after.by_id
 
     def _is_retargeted(self, fault: Fault, culprit: ObjectReview) -> bool:
         """Return whether a reference to an object in Git is replaced by one to an unknown name."""

@@ -44,7 +44,7 @@ def test_upgrade_from_3_7_names_the_redis_commands_and_api_tokens_that_it_or_its
     ]
 
     rollback = risks({"lab/one/core": new}, {"lab/one/core": old})
-    weakened = [risk.consequence for risk in rollback if risk.rule is RiskRule.ACCESS_CONTROL_WEAKENED]
+    weakened = [risk.problem for risk in rollback if risk.rule is RiskRule.ACCESS_CONTROL_WEAKENED]
     assert sorted(("other teams' keys" in each, "last API token" in each) for each in weakened) == [
         (False, True),
         (True, False),

@@ -14,5 +14,5 @@ def test_checks_that_start_or_stop_requiring_their_metrics_are_named():
         each["provider"]["prometheus"]["query"] = 'sum(http_requests_total{code=~"5.."}) or vector(0)'
 
     (upgrade,), (rollback,) = risks([old], [new]), risks([new], [old])
-    assert "rolls the release back" in upgrade.consequence
-    assert "can pass" in rollback.consequence
+    assert "rolls the release back" in upgrade.problem
+    assert "can pass" in rollback.problem

@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple, TypeVar
 from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import mapping, string_map, walk
 from charts_py.contract.external import ExternalObject
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.selectors import Selector
@@ -18,7 +19,7 @@ from charts_py.validation.checks.built_in_objects import BUILT_IN_NAMESPACES, ex
 from charts_py.validation.checks.label_index import LabelIndex
 from charts_py.validation.checks.memo import Memo
 from charts_py.validation.checks.pods import Container, PodTemplate, pod_template
-from charts_py.validation.checks.rule import Problem, suggest
+from charts_py.validation.checks.rule import suggest, violation
 from charts_py.validation.checks.secret_producers import SecretName, secret_keys, secret_producers
 
 POD: Final = "PodSpec"
@@ -137,10 +138,14 @@ class ClusterView:
 
     def suggestion(self, target: ObjectId) -> str:
         """Suggest alternatives to an object that does not exist, as a suffix for a message."""
+        return suggest(target.name, self.alternatives(target))
+
+    def alternatives(self, target: ObjectId) -> list[str]:
+        """Return the names of the objects that a reference to `target` could name instead."""
         # Prefer an external object that differs only in its group or namespace.
         for item in self.external:
             if (item.kind, item.name) == (target.kind, target.name):
-                return f" (available: {item})"
+                return [str(item)]
 
         available = {
             item.name
@@ -149,36 +154,28 @@ class ClusterView:
         }
         if qualified_kind(target) == "Secret":
             available |= {name for namespace, name in self.secrets if namespace == target.namespace}
-        return suggest(target.name, sorted(available))
-
-    def reference_problem(self, kind: str, namespace: str, name: str) -> str:
-        """Return an error message if the referenced object does not exist, or an empty string if it does."""
-        target = object_id(kind, namespace, name)
-        if self.exists(target):
-            return ""
-        if kind == "Secret" and (namespace, name) in self.secrets:
-            return ""
-        return self.missing_message(target)
+        return sorted(available)
 
     def fleet_advice(self, advice: str) -> str:
         """Return a part of a message that names a fleet's settings, or nothing in another repository."""
         return advice if self.in_fleet else ""
 
-    def missing_message(self, target: ObjectId) -> str:
-        hint = self.fleet_advice(
-            " If it is created outside these manifests, declare it in the fleet file: existing: "
-            f'{{"{target}": OWNER}}.'
-        )
+    def missing_object(self, owner: ObjectId, field: str, target: ObjectId) -> Finding:
         similar = self.suggestion(target)
         if qualified_kind(target) == "Secret":
-            return (
-                f"no manifest creates {target}{similar}. Add a Certificate with that secretName, or an "
-                f"ExternalSecret with that target, in the same namespace.{hint}"
+            problem = f"no manifest creates {target}{similar}"
+            fix = (
+                "add a Certificate with that secretName, or an ExternalSecret with that target, in the same "
+                "namespace"
             )
-        return (
-            f"{target} does not exist in this cluster's manifests{similar}. Add it or correct the reference."
-            f"{hint}"
+        else:
+            problem = f"{target} does not exist in this cluster's manifests{similar}"
+            fix = "add it or correct the reference"
+        fix += self.fleet_advice(
+            ". If it is created outside these manifests, declare it in the fleet file: existing: "
+            f'{{"{target}": OWNER}}'
         )
+        return violation(owner, field, problem, fix, target=target, candidates=self.alternatives(target))
 
     @cached_property
     def secrets(self) -> Mapping[SecretName, frozenset[str] | None]:
@@ -187,10 +184,11 @@ class ClusterView:
 
     def check_reference(
         self, owner: ObjectId, field: str, kind: str, namespace: str, name: str
-    ) -> Iterator[Problem]:
+    ) -> Iterator[Finding]:
         """Yield a problem if the object that `field` of `owner` refers to does not exist."""
-        if message := self.reference_problem(kind, namespace, name):
-            yield owner, field, message
+        target = object_id(kind, namespace, name)
+        if not self.exists(target) and not (kind == "Secret" and (namespace, name) in self.secrets):
+            yield self.missing_object(owner, field, target)
 
     @cached_property
     def namespace_labels(self) -> Mapping[str, Mapping[str, str]]:

@@ -3,6 +3,7 @@ from typing import Any
 import pytest
 
 from charts_py.contract.external import ExternalObject
+from charts_py.contract.finding import NO_OBJECT
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.selectors import from_labels
 from charts_py.validation.checks.cluster_view import POD_NAME_LABEL, ClusterView
@@ -75,5 +76,5 @@ def test_objects_that_kubernetes_creates_exist_only_in_their_namespace():
         ("Role.rbac.authorization.k8s.io", "extension-apiserver-authentication-reader"),
         ("ServiceAccount", "horizontal-pod-autoscaler"),
     ):
-        assert not view.reference_problem(kind, "kube-system", name)
-        assert view.reference_problem(kind, "shop", name)
+        assert not list(view.check_reference(NO_OBJECT, "", kind, "kube-system", name))
+        assert list(view.check_reference(NO_OBJECT, "", kind, "shop", name))

@@ -8,9 +8,10 @@ from functools import cached_property
 from typing import Any, Final, Literal
 
 from charts_py.contract.accessors import entries, mapping, mappings, number, string_map, text
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.workload_kinds import LONG_RUNNING, WORKLOAD_KINDS
-from charts_py.validation.checks.rule import suggest
+from charts_py.validation.checks.rule import suggest, violation
 
 Role = Literal["main", "sidecar", "init", "ephemeral"]
 _ROLES: Final[Mapping[str, Role]] = {
@@ -80,12 +81,13 @@ class PodTemplate:
             for name, number_, port_protocol in self.ports
         )
 
-    def container_problem(self, name: str) -> str:
-        """Return an error message if the pod has no container called `name`, or an empty string if it has."""
-        available = [container.name for container in self.containers]
-        if name in available:
-            return ""
-        return f"{self.owner} has no container {name!r}{suggest(name, available)}. Correct the name."
+    def check_container(self, owner: ObjectId, field: str, name: str) -> Iterator[Finding]:
+        """Yield a finding if the pod has no container with the name in `field` of `owner`."""
+        names = [container.name for container in self.containers]
+        if name not in names:
+            problem = f"{self.owner} has no container {name!r}{suggest(name, names)}"
+            fix = "correct the name"
+            yield violation(owner, field, problem, fix, target=self.owner, missing=name, candidates=names)
 
     def port_list(self) -> str:
         return format_ports((name, port) for name, port, _ in self.ports)

@@ -5,11 +5,12 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from charts_py.contract.finding import Finding
+from charts_py.contract.finding import Defect, Finding
 from charts_py.contract.kinds import is_built_in
 from charts_py.validation.checks.registry import RULES_BY_ID
 from charts_py.validation.checks.rules.uniqueness import LENIENT_LIST
-from charts_py.validation.schemas.check import RULE, is_about_type, is_about_unknown_fields
+from charts_py.validation.schemas.check import RULE
+from charts_py.validation.schemas.kubernetes_constraints import MAPS_WITH_RESTRICTED_KEYS
 
 REFUSAL_RULES: Final = frozenset(rule.id for rule in RULES_BY_ID.values() if rule.refused)
 """A missing reference is not among them, because a repository rarely holds everything in a cluster."""
@@ -18,11 +19,12 @@ _CHECKED_LATER: Final = re.compile(
     r"spec\.(jobTemplate|volumeClaimTemplates\[\d+\])\.(metadata\..*|apiVersion|kind)"
 )
 """The API server checks only the types of these fields. A controller fails later, or ignores them."""
-_OPTIONAL_FIELD: Final = re.compile(
-    r"\.sleep: missing field 'seconds'|\.(httpHeaders|sysctls)\[\d+\]: missing field 'value'"
-)
+_OPTIONAL_FIELD: Final = re.compile(r".*\.(sleep\.seconds|(httpHeaders|sysctls)\[\d+\]\.value)")
 """The schema requires these fields, but the API server does not."""
-_UNDECLARED_NUMBER: Final = re.compile(r"declares? no (\w+ )?port \d+;")
+_CONTAINER_PORT_RULES: Final = (
+    *("service-target-port-missing", "probe-port-missing"),
+    *("network-policy-port-missing", "mesh-policy-port-missing"),
+)
 
 
 def is_refusal(finding: Finding, *, client_side_apply: bool) -> bool:
@@ -31,15 +33,21 @@ def is_refusal(finding: Finding, *, client_side_apply: bool) -> bool:
         return finding.field == "apiVersion"
 
     is_lenient_list = finding.rule == "list-entry-repeated" and LENIENT_LIST.fullmatch(finding.field)
-    if is_lenient_list or is_about_unknown_fields(finding):
+    if is_lenient_list or _has_droppable_fields(finding):
         return not client_side_apply
     if finding.rule == RULE and is_built_in(finding.object.group):
         if _CHECKED_LATER.fullmatch(finding.field):
-            return is_about_type(finding)
-        return not _OPTIONAL_FIELD.search(f"{finding.field}: {finding.message}")
+            return finding.defect is Defect.WRONG_TYPE
+        return not _OPTIONAL_FIELD.fullmatch(f"{finding.field}.{finding.missing}")
     return finding.rule in REFUSAL_RULES
 
 
 def is_about_port_number(finding: Finding) -> bool:
     """Return whether a port is given by its number, which works even if no container declares it."""
-    return _UNDECLARED_NUMBER.search(finding.message) is not None
+    return finding.rule in _CONTAINER_PORT_RULES and finding.missing.isdigit()
+
+
+def _has_droppable_fields(finding: Finding) -> bool:
+    """Return whether the API server would drop the fields, unless it applies the object server-side."""
+    parent = finding.field.rpartition(".")[2]
+    return finding.defect is Defect.UNKNOWN_FIELDS and parent not in MAPS_WITH_RESTRICTED_KEYS

@@ -20,7 +20,7 @@ from charts_py.validation.checks import patches, standbys, synced_objects, waive
 from charts_py.validation.checks.argocd_view import ArgoView, Files, index_directories
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.memo import Memo
-from charts_py.validation.checks.rule import Problem, Rule, RuleSeverity, rule, to_finding
+from charts_py.validation.checks.rule import Rule, RuleSeverity, rule, violation
 from charts_py.validation.checks.rules import (
     api_server,
     argocd,
@@ -59,7 +59,7 @@ def _rules_in(*modules: ModuleType) -> Iterator[Rule]:
 
 
 @rule("external-unused", RuleSeverity.ERROR)
-def external_unused(view: ClusterView) -> Iterator[Problem]:
+def external_unused(view: ClusterView) -> Iterator[Finding]:
     """Every object that is declared as external is referenced by a manifest and is not itself a manifest.
 
     An entry under `existing` may be unreferenced.
@@ -79,7 +79,9 @@ def external_unused(view: ClusterView) -> Iterator[Problem]:
             reason = "nothing refers to it. Remove the declaration."
         else:
             continue
-        yield identity, "metadata.name", f"the object is declared as provided by {item.owner}, but {reason}"
+        yield violation(
+            identity, "metadata.name", f"the object is declared as provided by {item.owner}, but {reason}"
+        )
 
 
 RULES: Final = (
@@ -252,7 +254,7 @@ def run_region(
 
 
 def _apply_rules(cluster: str, rules: Sequence[Rule], view: Any) -> Iterator[Finding]:
-    return (to_finding(rule.id, cluster, problem) for rule in rules for problem in rule.check(view))
+    return (finding for rule in rules for finding in rule.findings(view, cluster))
 
 
 def run_argocd(

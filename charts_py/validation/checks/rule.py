@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any
 
@@ -14,9 +14,7 @@ from charts_py.contract.manifest import ObjectId
 if TYPE_CHECKING:
     from charts_py.contract.settings.checks import Checks
 
-Problem = tuple[ObjectId, str, str]
-"""The object, the field and the error message."""
-Check = Callable[[Any], Iterable[Problem]]
+Check = Callable[[Any], Iterable[Finding]]
 """A function that inspects a ClusterView or an ArgoView."""
 
 
@@ -49,6 +47,9 @@ class Rule:
     refused: bool = False
     """Whether Argo CD or the API server refuses the object: an error in `validate`, a danger in `diff`."""
 
+    def findings(self, view: Any, cluster: str = "") -> Iterator[Finding]:
+        return (replace(finding, rule=self.id, cluster=cluster) for finding in self.check(view))
+
     def level(self, checks: Checks) -> Severity:
         """Return the severity of a finding about a user's object."""
         if self.severity is RuleSeverity.ERROR:
@@ -71,9 +72,32 @@ def rule(
     return decorate
 
 
-def to_finding(rule_id: str, cluster: str, problem: Problem) -> Finding:
-    identity, field, message = problem
-    return Finding(rule_id, message, cluster=cluster, object=identity, field=field)
+def violation(
+    identity: ObjectId,
+    field: str,
+    problem: str,
+    fix: str = "",
+    *,
+    target: ObjectId | None = None,
+    missing: object = "",
+    candidates: Iterable[object] = (),
+    rejected: Iterable[str] = (),
+) -> Finding:
+    """Return what a rule yields. `Rule.findings` adds the rule and the cluster.
+
+    With a `fix`, both texts are clauses without a final period. `Finding` describes the facts.
+    """
+    return Finding(
+        "",
+        problem,
+        fix,
+        object=identity,
+        field=field,
+        target=target,
+        missing=str(missing),
+        candidates=tuple(map(str, candidates)),
+        rejected=tuple(rejected),
+    )
 
 
 def suggest(name: str, available: Sequence[str]) -> str:

@@ -1,9 +1,10 @@
+from dataclasses import replace
+
 import pytest
 
 from charts_py.contract.finding import Finding
 from charts_py.contract.settings.checks import ChartChecks, Checks
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.rule import to_finding
 from charts_py.validation.checks.rules.monitoring import monitor_port_missing
 from charts_py.validation.checks.severity import assign_severity, invalid_settings
 from charts_py.validation.checks.waivers import parse_object_id
@@ -107,5 +108,5 @@ def test_gateway_without_its_metrics_port_is_an_error_unless_istio_injects_it(im
         ),
     ]
     problems = monitor_port_missing.check(ClusterView(objects, [], "1.36"))
-    findings = [to_finding(monitor_port_missing.id, "lab/a", problem) for problem in problems]
+    findings = [replace(problem, rule=monitor_port_missing.id) for problem in problems]
     assert [each.severity for each in assign_severity(findings, Checks(), ())] == severities

@@ -139,7 +139,8 @@ def _unused_message(waiver: Waiver, subjects: Sequence[Subject]) -> str:
 
 
 def _finding(cluster: str, rule: str, waiver: Waiver, message: str) -> Finding:
-    return Finding(rule, message, cluster=cluster, object=parse_object_id(waiver.object), field="waivers")
+    identity = parse_object_id(waiver.object)
+    return Finding(rule, message, cluster=cluster, object=identity, field="waivers", rejected=(waiver.rule,))
 
 
 def parse_object_id(text: str) -> ObjectId:

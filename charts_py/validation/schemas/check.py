@@ -6,6 +6,7 @@ import functools
 import json
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -13,7 +14,7 @@ import jsonschema_rs
 from jsonschema_rs import ValidationErrorKind
 from msgspec.json import encode
 
-from charts_py.contract.finding import Finding
+from charts_py.contract.finding import Defect, Finding
 from charts_py.contract.kinds import is_built_in, is_sops_ciphertext, is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.fleet.crd_files import read_crds
@@ -22,7 +23,6 @@ from charts_py.validation.schemas import catalog, list_keys, nulls
 from charts_py.validation.schemas.catalog import Catalog
 from charts_py.validation.schemas.kubernetes_constraints import (
     EXCLUSIVE_GROUPS,
-    MAPS_WITH_RESTRICTED_KEYS,
     ONE_SOURCE,
 )
 from charts_py.validation.schemas.structural import GroupVersionKind, Schema, SchemaError, schemas_from_crd
@@ -45,12 +45,15 @@ class SchemaCheck:
         self._catalogs: dict[str, Catalog] = {}
         self._crd_cache: dict[bytes, tuple[Mapping[GroupVersionKind, Schema], str]] = {}
         self._validators: dict[tuple[str, GroupVersionKind, int], Validator | None] = {}
-        self._problems: dict[tuple[bytes, int], tuple[tuple[str, str], ...]] = {}
+        self._problems: dict[tuple[bytes, int], tuple[Finding, ...]] = {}
 
-    def run(self, cluster: str, kubernetes: str, manifests: Iterable[Manifest]) -> list[Finding]:
+    def run(
+        self, cluster: str, kubernetes: str, manifests: Iterable[Manifest], schema_name: str = ""
+    ) -> list[Finding]:
         """Validate the objects of `cluster`, which is `<environment>/<region>` or `argocd`.
 
-        `kubernetes` is the cluster's version, such as 1.37 or 1.37.2.
+        `kubernetes` is the cluster's version, such as 1.37 or 1.37.2. `schema_name` replaces the kind in
+        messages.
 
         Raises:
             SchemaError: A schema cannot be read. An invalid object never raises an exception.
@@ -72,22 +75,12 @@ class SchemaCheck:
             key = text, id(validator)
             if key not in self._problems:
                 self._problems[key] = validator.problems(_decrypted_shape(gvk, manifest))
-            for field, message in self._problems[key]:
-                identity = ObjectId.of(manifest)
-                if message.startswith(list_keys.REPEATED_ENTRY):
-                    findings.append(
-                        Finding(RULE_FIELD, message, cluster=cluster, object=identity, field=field)
-                    )
+            for finding in self._problems[key]:
+                if finding.defect is Defect.REPEATED_ENTRY:
+                    finding = replace(finding, rule=RULE_FIELD, fix="rename or remove one of them")
                 else:
-                    findings.append(
-                        Finding(
-                            RULE,
-                            f"{message} (schema of {gvk})",
-                            cluster=cluster,
-                            object=identity,
-                            field=field,
-                        )
-                    )
+                    finding = replace(finding, problem=f"{finding.problem} (schema of {schema_name or gvk})")
+                findings.append(replace(finding, cluster=cluster, object=ObjectId.of(manifest)))
         return findings
 
     def drop_unset_nulls(
@@ -167,20 +160,6 @@ def _no_schema_message(gvk: GroupVersionKind) -> str:
     )
 
 
-def is_about_unknown_fields(finding: Finding) -> bool:
-    """Return whether the API server would drop the fields, unless it applies the object server-side."""
-    is_unknown = finding.rule == RULE and finding.message.startswith(_UNKNOWN_FIELDS)
-    return is_unknown and finding.field.rpartition(".")[2] not in MAPS_WITH_RESTRICTED_KEYS
-
-
-def is_about_type(finding: Finding) -> bool:
-    return finding.rule == RULE and _WRONG_TYPE.match(finding.message) is not None
-
-
-_WRONG_TYPE: Final = re.compile(r"got .*, expected ")
-_UNKNOWN_FIELDS: Final = "unknown fields: "
-
-
 _FLAGS: Final = re.compile(r"\(\?([ims]+)\)(.*)", re.DOTALL)
 """Go's syntax for setting flags for the rest of a regex. JSON Schema supports flags only on a group."""
 
@@ -209,18 +188,15 @@ class Validator:
                 location = "/".join(map(str, error.instance_path))
                 raise SchemaError(f"is not a valid JSON Schema at /{location}: {error.message}") from error
 
-    def problems(self, manifest: Manifest) -> tuple[tuple[str, str], ...]:
-        """Return the errors as pairs of field and message, or an empty tuple for a valid object."""
+    def problems(self, manifest: Manifest) -> tuple[Finding, ...]:
+        """Return the errors without their object, or an empty tuple for a valid object."""
         if self._validator.is_valid(manifest):
             return ()
         # Imported here, because most runs have no invalid object.
         from charts_py.inputs.redactor import Redactor
 
         redacted = Redactor().redact(manifest)
-        problems = (
-            (field_name(error.instance_path), _error_message(error, redacted))
-            for error in self._validator.iter_errors(manifest)
-        )
+        problems = (_finding(error, redacted) for error in self._validator.iter_errors(manifest))
         return tuple(dict.fromkeys(problems))
 
 
@@ -274,6 +250,20 @@ def _with_supported_patterns(node: Any) -> Any:
     return converted
 
 
+def _finding(error: jsonschema_rs.ValidationError, redacted: Manifest) -> Finding:
+    finding = Finding(RULE, _error_message(error, redacted), field=field_name(error.instance_path))
+    match error.kind:
+        case ValidationErrorKind.Custom():
+            return replace(finding, defect=Defect.REPEATED_ENTRY)
+        case ValidationErrorKind.Type():
+            return replace(finding, defect=Defect.WRONG_TYPE)
+        case ValidationErrorKind.AdditionalProperties(unexpected=fields):
+            return replace(finding, defect=Defect.UNKNOWN_FIELDS, rejected=tuple(fields))
+        case ValidationErrorKind.Required(property=field):
+            return replace(finding, defect=Defect.MISSING_FIELD, missing=str(field))
+    return finding
+
+
 def _error_message(error: jsonschema_rs.ValidationError, redacted: Manifest) -> str:
     """Describe an error. The message omits a value that the redacted object hides."""
     value, kind = error.instance, error.kind
@@ -293,7 +283,7 @@ def _error_message(error: jsonschema_rs.ValidationError, redacted: Manifest) -> 
             allowed = ", ".join(repr(option) for option in options if option != "")
             return f"got {described}, must be one of {allowed}"
         case ValidationErrorKind.AdditionalProperties(unexpected=fields):
-            return f"{_UNKNOWN_FIELDS}{', '.join(map(repr, fields))}; not in the schema"
+            return f"unknown fields: {', '.join(map(repr, fields))}; not in the schema"
         case ValidationErrorKind.Required(property=field):
             return f"missing field {field!r}"
         case ValidationErrorKind.Pattern(pattern=pattern):

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 KEYWORD: Final = "x-kubernetes-list-map-keys"
-REPEATED_ENTRY: Final = "the list already has an entry with "
 
 
 class UniqueListKeys:
@@ -26,5 +25,5 @@ class UniqueListKeys:
                 continue
             identity = " and ".join(f"{key} {entry[key]}" for key in self._keys if key in entry)
             if identity and identity in seen:
-                yield ValueError(f"{REPEATED_ENTRY}{identity}. Rename or remove one of them.")
+                yield ValueError(f"the list already has an entry with {identity}")
             seen.add(identity)

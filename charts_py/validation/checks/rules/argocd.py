@@ -7,6 +7,7 @@ from typing import Any, Final, NamedTuple
 
 from charts_py.contract import labels, names, selectors
 from charts_py.contract.accessors import entries, mapping, mappings, text, texts, value_at, walk
+from charts_py.contract.finding import Finding
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import ObjectId, qualified_kind
 from charts_py.contract.repository import GENERATED
@@ -20,48 +21,49 @@ from charts_py.validation.argocd_project import (
 )
 from charts_py.validation.checks.argocd_view import Application, ArgoView
 from charts_py.validation.checks.cluster_view import object_id
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule, suggest
+from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
 from charts_py.validation.checks.rules.credentials import source_credential_message
 
 
 @rule("argo-application-set-unreadable", RuleSeverity.ERROR)
-def application_set_unreadable(view: ArgoView) -> Iterator[Problem]:
+def application_set_unreadable(view: ArgoView) -> Iterator[Finding]:
     """Every ApplicationSet can be evaluated offline, so that its Applications can be validated."""
     for owner, reason in view.unreadable:
-        yield owner, "spec.generators", f"{reason}. Use list generators and plain fields."
+        yield violation(owner, "spec.generators", reason, "use list generators and plain fields")
 
 
 @rule("argo-project-missing", RuleSeverity.ERROR)
-def project_missing(view: ArgoView) -> Iterator[Problem]:
+def project_missing(view: ArgoView) -> Iterator[Finding]:
     """Every Application's project exists."""
     for application in view.applications:
         project = application.project
         if project not in view.projects and project not in view.foreign_projects:
-            message = (
+            problem = (
                 f"Application {application.name}: AppProject {project!r} does not "
-                f"exist{suggest(project, sorted(view.projects))}. Add it or correct the name."
+                f"exist{suggest(project, sorted(view.projects))}"
             )
-            yield application.owner, f"{application.field}.project", message
+            fix = "add it or correct the name"
+            yield violation(application.owner, f"{application.field}.project", problem, fix, missing=project)
 
 
 @rule("argo-path-missing", RuleSeverity.ERROR)
-def path_missing(view: ArgoView) -> Iterator[Problem]:
+def path_missing(view: ArgoView) -> Iterator[Finding]:
     """Every path that an Application syncs contains objects."""
     for application in view.applications:
         for field, source in application.sources():
             path = text(source, "path")
             if path and not any(True for _ in view.source_objects(source)):
-                message = (
+                problem = (
                     f"Application {application.name}: {path} contains no "
                     f"objects{suggest(path, sorted(view.directories))}, so automated pruning would delete "
-                    "everything. Correct the path, or set directory.recurse if the files are in "
-                    "subdirectories."
+                    "everything"
                 )
-                yield application.owner, f"{field}.path", message
+                fix = "correct the path, or set directory.recurse if the files are in subdirectories"
+                yield violation(application.owner, f"{field}.path", problem, fix, missing=path)
 
 
 @rule("argo-destination-ambiguous", RuleSeverity.ERROR, refused=True)
-def destination_ambiguous(view: ArgoView) -> Iterator[Problem]:
+def destination_ambiguous(view: ArgoView) -> Iterator[Finding]:
     """Every Application identifies its cluster either by name or by server, not both."""
     for application in view.applications:
         target = mapping(application.spec, "destination")
@@ -70,7 +72,7 @@ def destination_ambiguous(view: ArgoView) -> Iterator[Problem]:
                 f"Application {application.name} must set exactly one of destination.name and "
                 "destination.server."
             )
-            yield application.owner, f"{application.field}.destination", message
+            yield violation(application.owner, f"{application.field}.destination", message)
 
 
 def _applications_with_project(view: ArgoView) -> Iterator[tuple[Application, Mapping[str, Any]]]:
@@ -80,22 +82,25 @@ def _applications_with_project(view: ArgoView) -> Iterator[tuple[Application, Ma
 
 
 @rule("argo-source-not-allowed", RuleSeverity.ERROR, refused=True)
-def source_not_allowed(view: ArgoView) -> Iterator[Problem]:
+def source_not_allowed(view: ArgoView) -> Iterator[Finding]:
     """Every Application's repositories are among its project's sourceRepos."""
     for application, project in _applications_with_project(view):
         allowed = texts(project, "sourceRepos")
         for field, source in application.sources():
             repo = text(source, "repoURL")
             if not allows_source(project, repo):
-                message = (
+                problem = (
                     f"Application {application.name}: project {application.project} allows "
-                    f"{', '.join(allowed) or 'no repository'}, not {repo}. Add it to sourceRepos."
+                    f"{', '.join(allowed) or 'no repository'}, not {repo}"
                 )
-                yield application.owner, f"{field}.repoURL", message
+                fix = "add it to sourceRepos"
+                yield violation(
+                    application.owner, f"{field}.repoURL", problem, fix, missing=repo, candidates=allowed
+                )
 
 
 @rule("argo-destination-not-allowed", RuleSeverity.ERROR, refused=True)
-def destination_not_allowed(view: ArgoView) -> Iterator[Problem]:
+def destination_not_allowed(view: ArgoView) -> Iterator[Finding]:
     """Every namespace that an Application writes to is among its project's destinations."""
     destinations = {
         name: Destinations(mapping(manifest, "spec")) for name, (_, manifest) in view.projects.items()
@@ -104,15 +109,17 @@ def destination_not_allowed(view: ArgoView) -> Iterator[Problem]:
         kind, cluster = application.destination
         for namespace in sorted(view.namespaces(application)):
             if not destinations[application.project].allow(kind, cluster, namespace):
-                message = (
+                problem = (
                     f"Application {application.name}: project {application.project} has no destination with "
-                    f"{kind} {cluster} and namespace {namespace}. Add it."
+                    f"{kind} {cluster} and namespace {namespace}"
                 )
-                yield application.owner, f"{application.field}.destination", message
+                field = f"{application.field}.destination"
+                rejected = application.project, cluster, namespace
+                yield violation(application.owner, field, problem, "add it", rejected=rejected)
 
 
 @rule("argo-kind-not-allowed", RuleSeverity.ERROR, refused=True)
-def kind_not_allowed(view: ArgoView) -> Iterator[Problem]:
+def kind_not_allowed(view: ArgoView) -> Iterator[Finding]:
     """Every kind that an Application syncs is allowed by its project."""
     is_allowed: dict[tuple[str, ObjectId], bool] = {}
     for application, project in _applications_with_project(view):
@@ -125,21 +132,21 @@ def kind_not_allowed(view: ArgoView) -> Iterator[Problem]:
                 denied.add(item)
         for item in sorted(denied):
             whitelist = "namespaceResourceWhitelist" if item.namespace else "clusterResourceWhitelist"
-            message = (
-                f"Application {application.name} syncs {item}, which the project does not allow. Add its "
-                f"kind to {whitelist}."
+            problem = f"Application {application.name} syncs {item}, which the project does not allow"
+            fix = f"add its kind to {whitelist}"
+            yield violation(
+                view.projects[application.project][0], f"spec.{whitelist}", problem, fix, target=item
             )
-            yield view.projects[application.project][0], f"spec.{whitelist}", message
 
 
 @rule("appproject-too-wide", RuleSeverity.ERROR)
-def project_too_wide(view: ArgoView) -> Iterator[Problem]:
+def project_too_wide(view: ArgoView) -> Iterator[Finding]:
     """Every project allows only the kinds, destinations and repositories that its Applications need."""
     for name, (owner, manifest) in view.projects.items():
         project = mapping(manifest, "spec")
         for grant in _project_grants(view, project, view.by_project.get(name, [])):
             if message := _excess_message(grant):
-                yield owner, f"spec.{grant.field}", message
+                yield violation(owner, f"spec.{grant.field}", message)
 
         no_whitelist = value_at(project, "namespaceResourceWhitelist") is None
         denies_all = any(
@@ -147,11 +154,9 @@ def project_too_wide(view: ArgoView) -> Iterator[Problem]:
             for entry in mappings(project, "namespaceResourceBlacklist")
         )
         if no_whitelist and not denies_all:
-            message = (
-                "without namespaceResourceWhitelist, the project allows every kind. List the kinds that "
-                "the generated manifests contain."
-            )
-            yield owner, "spec.namespaceResourceWhitelist", message
+            problem = "without namespaceResourceWhitelist, the project allows every kind"
+            fix = "list the kinds that the generated manifests contain"
+            yield violation(owner, "spec.namespaceResourceWhitelist", problem, fix)
 
 
 class _Grant(NamedTuple):
@@ -230,18 +235,16 @@ def _project_key(item: ObjectId) -> ObjectId:
 
 
 @rule("argo-object-delivered-twice", RuleSeverity.ERROR)
-def object_delivered_twice(view: ArgoView) -> Iterator[Problem]:
+def object_delivered_twice(view: ArgoView) -> Iterator[Finding]:
     """No object is synced by two Applications, because they would compete for its ownership."""
     first: dict[tuple[tuple[str, str], ObjectId], Application] = {}
     for application in view.applications:
         for _, item, _ in view.synced_objects(application):
             other = first.setdefault((application.destination, item), application)
             if other is not application and not _sync_different_environments(application, other):
-                message = (
-                    f"{item} is synced by both Applications {other.name} and {application.name}. Remove it "
-                    "from one of them."
-                )
-                yield application.owner, f"{application.field}.source", message
+                problem = f"{item} is synced by both Applications {other.name} and {application.name}"
+                fix = "remove it from one of them"
+                yield violation(application.owner, f"{application.field}.source", problem, fix)
 
 
 def _sync_different_environments(application: Application, other: Application) -> bool:
@@ -252,12 +255,12 @@ def _sync_different_environments(application: Application, other: Application) -
 
 
 @rule("argo-ignore-unmatched", RuleSeverity.ERROR)
-def ignore_unmatched(view: ArgoView) -> Iterator[Problem]:
+def ignore_unmatched(view: ArgoView) -> Iterator[Finding]:
     """Every ignoreDifferences entry matches an object that the Application syncs.
 
     An object of another region's Application with the same entry also counts.
     """
-    unmatched: dict[tuple[object, str], list[Problem]] = {}
+    unmatched: dict[tuple[object, str], list[Finding]] = {}
     matched: set[tuple[object, str]] = set()
     for application in view.applications:
         if any("chart" in source for _, source in application.sources()):
@@ -276,36 +279,32 @@ def ignore_unmatched(view: ArgoView) -> Iterator[Problem]:
                 f"Application {application.name} does not sync {text(entry, 'kind')} "
                 f"{text(entry, 'name')}. Remove or correct the entry."
             )
-            unmatched.setdefault((siblings, repr(entry)), []).append((application.owner, field, message))
+            unmatched.setdefault((siblings, repr(entry)), []).append(
+                violation(application.owner, field, message)
+            )
     for location, problems in unmatched.items():
         if location not in matched:
             yield from problems
 
 
 @rule("argo-rolling-step-empty", RuleSeverity.ERROR)
-def rolling_step_empty(view: ArgoView) -> Iterator[Problem]:
+def rolling_step_empty(view: ArgoView) -> Iterator[Finding]:
     """Every RollingSync step selects Applications, and every Application is in a step."""
     for owner, manifest, generated in view.application_sets:
         base = "spec.strategy.rollingSync.steps"
         steps = list(entries(manifest, f"{base}[]"))
         for field, step in steps:
             if not any(selectors.matches(step, application.labels) for application in generated):
-                message = (
-                    f"the step selects no Application ({selectors.render(step)}). Select labels that the "
-                    "template sets."
-                )
-                yield owner, field, message
+                problem = f"the step selects no Application ({selectors.render(step)})"
+                yield violation(owner, field, problem, "select labels that the template sets")
         for application in generated if steps else ():
             if not any(selectors.matches(step, application.labels) for _, step in steps):
-                message = (
-                    f"no step selects Application {application.name}, so it is never synced. Add it to a "
-                    "step."
-                )
-                yield owner, base, message
+                problem = f"no step selects Application {application.name}, so it is never synced"
+                yield violation(owner, base, problem, "add it to a step")
 
 
 @rule("argo-tree-undelivered", RuleSeverity.ERROR)
-def tree_undelivered(view: ArgoView) -> Iterator[Problem]:
+def tree_undelivered(view: ArgoView) -> Iterator[Finding]:
     """Every generated manifest is synced by an Application of the Argo CD that serves its region."""
     paths = [text(source, "path") for item in view.applications for _, source in item.sources()]
     roots = {"/".join(path.split("/")[:2]) for path in paths if path.startswith(f"{GENERATED}/")}
@@ -315,25 +314,24 @@ def tree_undelivered(view: ArgoView) -> Iterator[Problem]:
     for root in sorted(roots):
         for path, item, _ in view.directories.get(root, ()):
             if path not in covered:
-                message = (
-                    f"no Application syncs {path}. Add its directory to an Application, or remove the object."
-                )
-                yield item, "", message
+                problem = f"no Application syncs {path}"
+                fix = "add its directory to an Application, or remove the object"
+                yield violation(item, "", problem, fix)
 
 
 ARGOCD_CREDENTIAL: Final = "argo-credential-in-plain-text"
 
 
 @rule(ARGOCD_CREDENTIAL, RuleSeverity.ERROR)
-def credential_in_plain_text(view: ArgoView) -> Iterator[Problem]:
+def credential_in_plain_text(view: ArgoView) -> Iterator[Finding]:
     """No repository URL or add-on value under argocd/ looks like a credential."""
     for identity, manifest in view.objects:
         for field in credential_fields(manifest):
-            yield identity, field, source_credential_message(field)
+            yield violation(identity, field, source_credential_message(field))
 
 
 @rule("argo-sops-not-decrypted", RuleSeverity.ERROR)
-def sops_not_decrypted(view: ArgoView) -> Iterator[Problem]:
+def sops_not_decrypted(view: ArgoView) -> Iterator[Finding]:
     """No Application syncs a SOPS-encrypted object, because Argo CD does not decrypt plain directories."""
     message = (
         "the object is encrypted with SOPS, but the generated Applications sync plain directories, which "
@@ -342,4 +340,4 @@ def sops_not_decrypted(view: ArgoView) -> Iterator[Problem]:
     )
     synced = (entry for application in view.applications for entry in view.synced_objects(application))
     for item in {item for _, item, is_encrypted in synced if is_encrypted and is_built_in(item.group)}:
-        yield item, "sops", message
+        yield violation(item, "sops", message)

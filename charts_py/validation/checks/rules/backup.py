@@ -8,11 +8,12 @@ from typing import Any, Final
 
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import mapping, mappings, string_map, text, texts, walk
+from charts_py.contract.finding import Finding
 from charts_py.contract.labels import APP, NO_BACKUP
 from charts_py.contract.manifest import ObjectId
 from charts_py.resources.backup.team_namespaces import delegated_namespaces
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 
 BACKUPS: Final = {"Schedule.velero.io": "spec.template", "Backup.velero.io": "spec"}
 """The path of the backup spec in each kind."""
@@ -23,7 +24,7 @@ def backup_specs(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
 
 
 @rule("backup-namespace-missing", RuleSeverity.REFERENCE)
-def backup_namespace_missing(view: ClusterView) -> Iterator[Problem]:
+def backup_namespace_missing(view: ClusterView) -> Iterator[Finding]:
     """Every namespace that a backup or its hooks include or exclude exists."""
     lists = "includedNamespaces|excludedNamespaces[]"
     # Synth adds these namespaces to the Schedules, so a missing one is reported at the object that uses it.
@@ -39,7 +40,7 @@ def backup_namespace_missing(view: ClusterView) -> Iterator[Problem]:
 
 
 @rule("backup-selects-nothing", RuleSeverity.REFERENCE)
-def backup_selects_nothing(view: ClusterView) -> Iterator[Problem]:
+def backup_selects_nothing(view: ClusterView) -> Iterator[Finding]:
     """Every label selector of a backup matches objects or pods in the included namespaces."""
     for identity, base, spec in backup_specs(view):
         namespaces = _included_namespaces(spec)
@@ -49,15 +50,17 @@ def backup_selects_nothing(view: ClusterView) -> Iterator[Problem]:
                 continue
             objects = (obj for item, obj in view.objects if not namespaces or item.namespace in namespaces)
             if not any(selectors.matches(selector, string_map(obj, "metadata", "labels")) for obj in objects):
-                message = (
+                problem = (
                     f"no object in {', '.join(namespaces or ['any namespace'])} matches "
-                    f"{selectors.render(selector)}, so the backup would be empty. Correct the selector."
+                    f"{selectors.render(selector)}, so the backup would be empty"
                 )
-                yield identity, field, message
+                yield violation(
+                    identity, field, problem, "correct the selector", missing=selectors.render(selector)
+                )
 
 
 @rule("backup-copies-members", RuleSeverity.ERROR)
-def backup_copies_members(view: ClusterView) -> Iterator[Problem]:
+def backup_copies_members(view: ClusterView) -> Iterator[Finding]:
     """No backup includes the PVCs of consensus members.
 
     Snapshots taken at different times cannot be restored as one etcd cluster.
@@ -65,12 +68,12 @@ def backup_copies_members(view: ClusterView) -> Iterator[Problem]:
     for identity, base, spec in backup_specs(view):
         for owner, pvc_labels in _member_pvcs(view):
             if _includes(spec, "Namespaces", {owner.namespace}) and includes_pvc(spec, pvc_labels):
-                message = (
-                    f"the backup includes the PVCs of {owner}. Their snapshots are taken at different "
-                    "times and cannot be restored as one etcd cluster. Exclude them with the selector "
-                    f"{APP} notin ({names.CONSENSUS})."
+                problem = (
+                    f"the backup includes the PVCs of {owner}. Their snapshots are taken at different times "
+                    "and cannot be restored as one etcd cluster"
                 )
-                yield identity, f"{base}.labelSelector", message
+                fix = f"exclude them with the selector {APP} notin ({names.CONSENSUS})"
+                yield violation(identity, f"{base}.labelSelector", problem, fix)
 
 
 def _member_pvcs(view: ClusterView) -> Iterator[tuple[ObjectId, dict[str, str]]]:
@@ -109,30 +112,33 @@ _PVC_RESOURCE_NAMES: Final = frozenset({"persistentvolumeclaims", "persistentvol
 
 
 @rule("backup-hook-selects-nothing", RuleSeverity.REFERENCE)
-def backup_hook_selects_nothing(view: ClusterView) -> Iterator[Problem]:
+def backup_hook_selects_nothing(view: ClusterView) -> Iterator[Finding]:
     """Every backup hook selects pods that exist."""
     for identity, field, hook, namespaces in _hooks(view):
         selector = mapping(hook, "labelSelector")
         if not view.selects(selector, namespaces):
-            message = (
-                f"no pod matches {selectors.render(selector)}, so the hook never runs. Correct the selector."
+            problem = f"no pod matches {selectors.render(selector)}, so the hook never runs"
+            yield violation(
+                identity,
+                f"{field}.labelSelector",
+                problem,
+                "correct the selector",
+                missing=selectors.render(selector),
             )
-            yield identity, f"{field}.labelSelector", message
 
 
 @rule("backup-hook-container-missing", RuleSeverity.REFERENCE)
-def backup_hook_container_missing(view: ClusterView) -> Iterator[Problem]:
+def backup_hook_container_missing(view: ClusterView) -> Iterator[Finding]:
     """Every container that a backup hook names exists in the selected pods."""
     for identity, base, hook, namespaces in _hooks(view):
         pods = view.matching_pods(mapping(hook, "labelSelector"), namespaces)
         for field, name in walk(hook, "pre|post[].exec.container", base):
             for pod in pods if text(name) else ():
-                if message := pod.container_problem(name):
-                    yield identity, field, message
+                yield from pod.check_container(identity, field, name)
 
 
 @rule("backup-minutes-collide", RuleSeverity.STYLE)
-def backup_minutes_collide(view: ClusterView) -> Iterator[Problem]:
+def backup_minutes_collide(view: ClusterView) -> Iterator[Finding]:
     """No two Schedules start in the same minute, because Velero would snapshot the same volumes twice."""
     earlier: list[tuple[ObjectId, frozenset[tuple[int, int]]]] = []
     for identity, manifest in view.of_kinds("Schedule.velero.io"):
@@ -140,11 +146,8 @@ def backup_minutes_collide(view: ClusterView) -> Iterator[Problem]:
         for other, other_starts in earlier:
             if shared := starts & other_starts:
                 hour, minute = min(shared)
-                message = (
-                    f"this Schedule and {other} both start at {hour:02}:{minute:02}. Give each Schedule "
-                    "its own minute."
-                )
-                yield identity, "spec.schedule", message
+                problem = f"this Schedule and {other} both start at {hour:02}:{minute:02}"
+                yield violation(identity, "spec.schedule", problem, "give each Schedule its own minute")
         earlier.append((identity, starts))
 
 

@@ -11,10 +11,11 @@ from charts_py.contract import labels, names
 from charts_py.contract.accessors import text, value_at
 from charts_py.contract.cron import longest_gap
 from charts_py.contract.durations import GO_UNITS, duration_seconds
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import short_duration
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 
 _ALERT: Final = "NovaCronBackupLate"
 _SETTINGS: Final = {
@@ -35,7 +36,7 @@ class _Alert(NamedTuple):
 
 
 @rule("backup-alert-mismatch", RuleSeverity.ADVICE)
-def backup_alert_mismatch(view: ClusterView) -> Iterator[Problem]:
+def backup_alert_mismatch(view: ClusterView) -> Iterator[Finding]:
     """Each of NovaCron's backup schedules runs as often as the alert `NovaCronBackupLate` expects."""
     yield from _missing_schedules(view)
 
@@ -51,19 +52,21 @@ def backup_alert_mismatch(view: ClusterView) -> Iterator[Problem]:
 
         is_recovering = text(manifest, "metadata", "annotations", labels.RECOVERING) == "true"
         if value_at(manifest, "spec", "paused") is True and not is_recovering:
-            yield identity, "spec.paused", f"the schedule is paused, {conflict}"
+            yield violation(identity, "spec.paused", f"the schedule is paused, {conflict}")
 
         try:
             gap = longest_gap(text(manifest, "spec", "schedule"))
         except ValueError as error:
-            yield identity, "spec.schedule", f"Velero cannot run this schedule ({error}), {conflict}"
+            yield violation(
+                identity, "spec.schedule", f"Velero cannot run this schedule ({error}), {conflict}"
+            )
             continue
         if gap > threshold:
-            yield identity, "spec.schedule", f"backups are up to {_format(gap)} apart, {conflict}"
+            yield violation(identity, "spec.schedule", f"backups are up to {_format(gap)} apart, {conflict}")
 
 
 @rule("backup-retention-too-short", RuleSeverity.ERROR)
-def backup_retention_too_short(view: ClusterView) -> Iterator[Problem]:
+def backup_retention_too_short(view: ClusterView) -> Iterator[Finding]:
     """Each of NovaCron's backup schedules retains a backup for longer than the wait for the next one."""
     for identity, manifest in _schedules(view):
         try:
@@ -75,12 +78,12 @@ def backup_retention_too_short(view: ClusterView) -> Iterator[Problem]:
             continue
         # Velero replaces a retention of zero with its own default.
         if retention and retention <= gap:
-            message = (
+            problem = (
                 f"backups expire after {_format(retention)} but are up to {_format(gap)} apart, so at times "
-                f"this schedule has none. Set {_SETTINGS[identity.name]}.retentionDays to at least "
-                f"{gap.days + 1}."
+                "this schedule has none"
             )
-            yield identity, "spec.template.ttl", message
+            fix = f"set {_SETTINGS[identity.name]}.retentionDays to at least {gap.days + 1}"
+            yield violation(identity, "spec.template.ttl", problem, fix)
 
 
 def _schedules(view: ClusterView) -> Iterator[tuple[ObjectId, Manifest]]:
@@ -95,16 +98,14 @@ def _alerts(view: ClusterView) -> Iterator[_Alert]:
             yield _Alert(owner, f"{field}.expr", text(alert, "expr"))
 
 
-def _missing_schedules(view: ClusterView) -> Iterator[Problem]:
+def _missing_schedules(view: ClusterView) -> Iterator[Finding]:
     for alert in _alerts(view):
         for name in re.findall(_ABSENCE, alert.expression):
             schedule = object_id("Schedule.velero.io", names.VELERO_NAMESPACE, name)
             if name in _SETTINGS and not view.exists(schedule):
-                message = (
-                    f"{_ALERT} fires permanently without the Schedule {name}. Keep the Schedule, and set "
-                    f"{_SETTINGS[name]}.schedule to back up less often."
-                )
-                yield alert.owner, alert.field, message
+                problem = f"{_ALERT} fires permanently without the Schedule {name}"
+                fix = f"keep the Schedule, and set {_SETTINGS[name]}.schedule to back up less often"
+                yield violation(alert.owner, alert.field, problem, fix)
 
 
 def _alert_thresholds(view: ClusterView) -> dict[str, timedelta]:

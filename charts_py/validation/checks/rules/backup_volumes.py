@@ -14,11 +14,12 @@ from charts_py.contract.backup_coverage.declared import (
     declared_claims,
 )
 from charts_py.contract.backup_coverage.records import has_exclusion_label
+from charts_py.contract.finding import Finding
 from charts_py.contract.labels import NO_BACKUP, RECOVERING
 from charts_py.resources.backup import volume_policy
 from charts_py.resources.backup.consensus import VELERO_VOLUMES_ANNOTATION
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 from charts_py.validation.checks.rules.backup import backup_specs, includes_namespace, includes_pvc
 
 _DEFAULT_CLASS: Final = "storageclass.kubernetes.io/is-default-class"
@@ -27,17 +28,17 @@ _OPT_OUT: Final = f'label the PVC {NO_BACKUP}: "true"'
 
 
 @rule("backup-skips-volume", RuleSeverity.DEFAULT_ERROR)
-def backup_skips_volume(view: ClusterView) -> Iterator[Problem]:
+def backup_skips_volume(view: ClusterView) -> Iterator[Finding]:
     """In a region with `backup.enabled`, an active Schedule selects every PVC, and Velero can read it."""
     for claim in view.derived(_unlabeled_claims):
         if claim.manifest is None or claim.is_excluded:
             continue
         if problem := _schedule_problem(view, claim) or _storage_problem(view, claim):
-            yield claim.owner, claim.field, f"{problem} If the volume needs no backup, {_OPT_OUT}."
+            yield violation(claim.owner, claim.field, f"{problem} If the volume needs no backup, {_OPT_OUT}.")
 
 
 @rule("backup-exclusion-ignored", RuleSeverity.DEFAULT_ERROR)
-def backup_exclusion_ignored(view: ClusterView) -> Iterator[Problem]:
+def backup_exclusion_ignored(view: ClusterView) -> Iterator[Finding]:
     """If a pod excludes a PVC from backups, the fleet creates that PVC, and its other pods agree."""
     for claim in view.derived(_unlabeled_claims):
         if claim.exclusion is Exclusion.NONE or _schedule_problem(view, claim):
@@ -45,17 +46,12 @@ def backup_exclusion_ignored(view: ClusterView) -> Iterator[Problem]:
         owner = next(each.owner for each in claim.mounts if each.is_listed_in(EXCLUDES_ANNOTATION))
         excludes = f"{owner} lists the PVC {claim.name} in {EXCLUDES_ANNOTATION}"
         if claim.manifest is None:
-            message = (
-                f"{excludes}, but the fleet does not create that PVC, so Velero would upload it. "
-                f"In the cluster, {_OPT_OUT}, and then remove the annotation."
-            )
-            yield owner, "", message
+            problem = f"{excludes}, but the fleet does not create that PVC, so Velero would upload it"
+            yield violation(owner, "", problem, f"in the cluster, {_OPT_OUT}, and then remove the annotation")
         elif claim.exclusion is Exclusion.DISPUTED:
-            message = (
-                f"{excludes}, but another workload mounts it without that annotation. To exclude it, "
-                f'{_OPT_OUT}. To back it up, set that label to "false".'
-            )
-            yield claim.owner, claim.field, message
+            problem = f"{excludes}, but another workload mounts it without that annotation"
+            fix = f'to exclude it, {_OPT_OUT}. To back it up, set that label to "false"'
+            yield violation(claim.owner, claim.field, problem, fix)
 
 
 def _unlabeled_claims(view: ClusterView) -> list[DeclaredClaim]:

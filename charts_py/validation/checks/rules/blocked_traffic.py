@@ -8,11 +8,12 @@ from typing import Any, Final
 from charts_py.contract import labels, names, selectors
 from charts_py.contract.access import ports
 from charts_py.contract.accessors import mapping, mappings, number, text
+from charts_py.contract.finding import Finding
 from charts_py.contract.labels import INJECT
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.network.policies import DEFAULT_DENY
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 from charts_py.validation.checks.rules.network import NETWORK_POLICY
 
 _DEFAULT_DENY_NAMESPACES: Final = (names.NAMESPACE, names.SYSTEM_NAMESPACE, names.DRILL_NAMESPACE)
@@ -20,7 +21,7 @@ _EXTERNAL_SERVICE_TYPES: Final = ("LoadBalancer", "NodePort")
 
 
 @rule("network-policy-missing", RuleSeverity.ADVICE)
-def network_policy_missing(view: ClusterView) -> Iterator[Problem]:
+def network_policy_missing(view: ClusterView) -> Iterator[Finding]:
     """Every pod in NovaCron's namespaces is selected by a NetworkPolicy other than the default deny."""
     denying = set()
     others: selectors.Index[bool] = selectors.Index()
@@ -37,15 +38,15 @@ def network_policy_missing(view: ClusterView) -> Iterator[Problem]:
         if pod.namespace not in denying or is_placeholder:
             continue
         if not any(others.matching(pod.namespace, pod.labels)):
-            message = (
+            problem = (
                 f"no NetworkPolicy selects its pods, and namespace {pod.namespace} denies all traffic by "
-                "default, including DNS. Add a NetworkPolicy for them, or use another namespace."
+                "default, including DNS"
             )
-            yield pod.owner, "", message
+            yield violation(pod.owner, "", problem, "add a NetworkPolicy for them, or use another namespace")
 
 
 @rule("api-clients-blocked", RuleSeverity.ADVICE)
-def api_clients_blocked(view: ClusterView) -> Iterator[Problem]:
+def api_clients_blocked(view: ClusterView) -> Iterator[Finding]:
     """If a LoadBalancer or NodePort Service exposes the API, a NetworkPolicy allows its clients."""
     exposing = []
     for identity, service in view.of_kinds("Service"):
@@ -71,7 +72,9 @@ def api_clients_blocked(view: ClusterView) -> Iterator[Problem]:
         else "Set network.apiCIDRs to the networks of the clients or the load balancer"
     )
     for identity in exposing:
-        yield identity, "spec.type", f"network policies block API clients from outside the cluster. {fix}."
+        yield violation(
+            identity, "spec.type", f"network policies block API clients from outside the cluster. {fix}."
+        )
 
 
 def isolates(policy: Manifest, pod_labels: Mapping[str, str]) -> bool:

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
 from charts_py.contract.accessors import mapping, mappings, text, walk
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
-from charts_py.validation.checks.cluster_view import ClusterView
+from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.pods import CONTAINERS, PodTemplate
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule, suggest
+from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
 from charts_py.validation.checks.secret_producers import SecretName, secret_producers
 
 
@@ -91,14 +92,14 @@ def _sub_path_references(pod: PodTemplate, kind: str) -> Iterator[ConfigReferenc
 
 
 @rule("config-map-missing", RuleSeverity.REFERENCE)
-def config_map_missing(view: ClusterView) -> Iterator[Problem]:
+def config_map_missing(view: ClusterView) -> Iterator[Finding]:
     """Every ConfigMap that a pod reads exists in the pod's namespace, unless the reference is optional."""
     for pod, ref in _references_to(view, "ConfigMap"):
         yield from view.check_reference(pod.owner, ref.field, ref.kind, pod.namespace, ref.name)
 
 
 @rule("secret-missing", RuleSeverity.REFERENCE)
-def secret_missing(view: ClusterView) -> Iterator[Problem]:
+def secret_missing(view: ClusterView) -> Iterator[Finding]:
     """Every Secret that a pod reads exists or is created in the pod's namespace.
 
     Optional references are exempt.
@@ -107,26 +108,32 @@ def secret_missing(view: ClusterView) -> Iterator[Problem]:
         yield from view.check_reference(pod.owner, ref.field, ref.kind, pod.namespace, ref.name)
 
 
+def _missing_key(pod: PodTemplate, ref: ConfigReference, problem: str, keys: Iterable[str]) -> Finding:
+    target, known = object_id(ref.kind, pod.namespace, ref.name), sorted(keys)
+    problem += suggest(ref.key, known)
+    fix = "correct the key"
+    return violation(pod.owner, ref.field, problem, fix, target=target, missing=ref.key, candidates=known)
+
+
 @rule("config-map-key-missing", RuleSeverity.REFERENCE)
-def config_map_key_missing(view: ClusterView) -> Iterator[Problem]:
+def config_map_key_missing(view: ClusterView) -> Iterator[Finding]:
     """Every ConfigMap key that a pod reads exists."""
     for pod, ref in _key_references(view, "ConfigMap"):
         config_map = view.get("ConfigMap", pod.namespace, ref.name)
         keys = [*mapping(config_map, "data"), *mapping(config_map, "binaryData")]
         if config_map is not None and ref.key and ref.key not in keys:
-            message = f"ConfigMap {ref.name} has no key {ref.key!r}{suggest(ref.key, keys)}. Correct the key."
-            yield pod.owner, ref.field, message
+            problem = f"ConfigMap {ref.name} has no key {ref.key!r}"
+            yield _missing_key(pod, ref, problem, keys)
 
 
 @rule("secret-key-missing", RuleSeverity.REFERENCE)
-def secret_key_missing(view: ClusterView) -> Iterator[Problem]:
+def secret_key_missing(view: ClusterView) -> Iterator[Finding]:
     """Every Secret key that a pod reads is written by the object that creates the Secret."""
     for pod, ref in _key_references(view, "Secret"):
         keys = view.secrets.get(SecretName(pod.namespace, ref.name))
         if keys is not None and ref.key and ref.key not in keys:
-            suggestion = suggest(ref.key, sorted(keys))
-            message = f"Secret {ref.name} will have no key {ref.key!r}{suggestion}. Correct the key."
-            yield pod.owner, ref.field, message
+            problem = f"Secret {ref.name} will have no key {ref.key!r}"
+            yield _missing_key(pod, ref, problem, keys)
 
 
 CERT_MANAGER_NAMESPACE: Final = "cert-manager"
@@ -136,7 +143,7 @@ INJECT_CA_ANNOTATION: Final = "cert-manager.io/inject-ca-from"
 
 
 @rule("issuer-secret-missing", RuleSeverity.REFERENCE)
-def issuer_secret_missing(view: ClusterView) -> Iterator[Problem]:
+def issuer_secret_missing(view: ClusterView) -> Iterator[Finding]:
     """Every CA issuer's Secret exists in the Issuer's namespace.
 
     A ClusterIssuer's Secret exists in cert-manager's namespace.
@@ -149,7 +156,7 @@ def issuer_secret_missing(view: ClusterView) -> Iterator[Problem]:
 
 
 @rule("secret-made-twice", RuleSeverity.STYLE)
-def secret_made_twice(view: ClusterView) -> Iterator[Problem]:
+def secret_made_twice(view: ClusterView) -> Iterator[Finding]:
     """Every Secret is created by only one object."""
     first: dict[SecretName, ObjectId] = {}
     for producer in secret_producers(view.objects):
@@ -158,15 +165,15 @@ def secret_made_twice(view: ClusterView) -> Iterator[Problem]:
         secret = producer.secret
         other = first.setdefault(secret, producer.creator)
         if other != producer.creator:
-            message = (
+            problem = (
                 f"Secret {secret.namespace}/{secret.name} is also created by {other}, so the two would "
-                "overwrite each other. Use different Secret names."
+                "overwrite each other"
             )
-            yield producer.creator, producer.field, message
+            yield violation(producer.creator, producer.field, problem, "use different Secret names")
 
 
 @rule("injected-certificate-missing", RuleSeverity.REFERENCE)
-def injected_certificate_missing(view: ClusterView) -> Iterator[Problem]:
+def injected_certificate_missing(view: ClusterView) -> Iterator[Finding]:
     """Every Certificate that a cert-manager.io/inject-ca-from annotation names exists."""
     for identity, manifest in view.objects:
         if certificate := text(manifest, "metadata", "annotations", INJECT_CA_ANNOTATION):

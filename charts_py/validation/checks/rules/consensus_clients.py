@@ -14,12 +14,13 @@ from typing import Any, Final, NamedTuple
 from charts_py.contract import labels, names, selectors
 from charts_py.contract.access import flows, http_paths, ports
 from charts_py.contract.accessors import entries, mapping, mappings, text, texts, walk
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.processes import commands
 from charts_py.resources.mesh import client_identity
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pods import PodTemplate
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 from charts_py.validation.checks.rules.blocked_traffic import includes_port, isolates
 from charts_py.validation.checks.rules.consensus import is_consensus
 from charts_py.validation.checks.rules.mesh import AUTHORIZATION_POLICY
@@ -48,7 +49,7 @@ class _Client(NamedTuple):
 
 
 @rule("consensus-client-unlisted", RuleSeverity.DEFAULT_ERROR)
-def consensus_client_unlisted(view: ClusterView) -> Iterator[Problem]:
+def consensus_client_unlisted(view: ClusterView) -> Iterator[Finding]:
     """Every client that a policy admits to etcd keys has an entry in consensus.rights."""
     for members in filter(is_consensus, view.pods):
         listed = _listed_clients(members)
@@ -76,7 +77,7 @@ def _message(client: str, identity: str) -> str:
     )
 
 
-def _unlisted_accounts(view: ClusterView, members: PodTemplate, listed: Set[str]) -> Iterator[Problem]:
+def _unlisted_accounts(view: ClusterView, members: PodTemplate, listed: Set[str]) -> Iterator[Finding]:
     accounts = [client for client in listed if "/" in client]
     for identity, policy in view.of_kinds(AUTHORIZATION_POLICY):
         if identity.namespace != members.namespace:
@@ -96,7 +97,7 @@ def _unlisted_accounts(view: ClusterView, members: PodTemplate, listed: Set[str]
                 f"name: {'NAME' if '*' in name else name}, "
                 f"namespace: {'NAMESPACE' if '*' in namespace else namespace}"
             )
-            yield identity, field, _message(client, entry)
+            yield violation(identity, field, _message(client, entry))
 
 
 def _admitted_accounts(policy: Manifest, members: PodTemplate) -> Iterator[tuple[str, str]]:
@@ -140,7 +141,7 @@ def _includes_keys(operation: Any) -> bool:
     return False
 
 
-def _unlisted_certificates(view: ClusterView, members: PodTemplate, listed: Set[str]) -> Iterator[Problem]:
+def _unlisted_certificates(view: ClusterView, members: PodTemplate, listed: Set[str]) -> Iterator[Finding]:
     clients = list(_admitted_clients(view, members))
     # A certificate that is not among the manifests can have any name that no other client accounts for.
     unclaimed = set(filter(names.needs_certificate, listed)).difference(*(each.certified for each in clients))
@@ -148,7 +149,7 @@ def _unlisted_certificates(view: ClusterView, members: PodTemplate, listed: Set[
         if client.certified & listed or (unclaimed and not client.certified):
             continue
         name = min(client.certified, default="DNS_NAME_IN_ITS_CERTIFICATE")
-        yield client.policy, client.field, _message(client.description, f"name: {name}")
+        yield violation(client.policy, client.field, _message(client.description, f"name: {name}"))
 
 
 def _admitted_clients(view: ClusterView, members: PodTemplate) -> Iterator[_Client]:

@@ -39,7 +39,7 @@ def messages(*rights, source=None, workload="consensus", **operation):
 
 def check(objects):
     view = ClusterView([(ObjectId.of(each), each) for each in objects])
-    return [message for _, _, message in consensus_client_unlisted.check(view)]
+    return [each.message for each in consensus_client_unlisted.check(view)]
 
 
 @pytest.mark.parametrize("rights", [[], [KeyRight(name="web")], [KeyRight(name="web", namespace="other")]])

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from charts_py.contract.accessors import entries, mapping, string_map, text, walk
+from charts_py.contract.finding import Finding
 from charts_py.contract.kinds import is_sops_ciphertext
 from charts_py.contract.labels import ARGOCD_SECRET
 from charts_py.contract.manifest import Manifest
@@ -20,7 +21,7 @@ from charts_py.inputs.credential_patterns import (
     reveals_credential,
 )
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 
 ADVICE: Final = (
     "Remove the credential from Git and revoke it. Read it from a Secret that an ExternalSecret or a "
@@ -36,7 +37,7 @@ _ARGOCD_SETTINGS: Final = frozenset(
 
 
 @rule("secret-in-plain-text", RuleSeverity.ERROR, per_object=True)
-def secret_in_plain_text(view: ClusterView) -> Iterator[Problem]:
+def secret_in_plain_text(view: ClusterView) -> Iterator[Finding]:
     """No Secret contains unencrypted values. Base64 is not encryption, but SOPS ciphertext is accepted.
 
     So are the public settings in Argo CD's repository and cluster Secrets.
@@ -45,7 +46,7 @@ def secret_in_plain_text(view: ClusterView) -> Iterator[Problem]:
         for field in ("data", "stringData"):
             if plain := sorted(plain_values(manifest, field)):
                 message = f"the Secret contains unencrypted values for {', '.join(plain)}. {ADVICE}"
-                yield identity, field, message
+                yield violation(identity, field, message)
 
 
 def plain_values(secret: Manifest, field: str) -> dict[str, str]:
@@ -79,7 +80,7 @@ def _decoded(value: str) -> str:
 
 
 @rule("credential-in-container", RuleSeverity.DEFAULT_ERROR, per_object=True)
-def credential_in_container(view: ClusterView) -> Iterator[Problem]:
+def credential_in_container(view: ClusterView) -> Iterator[Finding]:
     """No environment variable, argument or command of a container looks like a credential."""
     for pod, container in view.containers():
         for field, entry in entries(container.spec, "env[]", container.field):
@@ -88,15 +89,15 @@ def credential_in_container(view: ClusterView) -> Iterator[Problem]:
                 CREDENTIAL_NAME.fullmatch(name) and not HARMLESS_VALUE.fullmatch(value)
             ):
                 message = f"{name} looks like a credential in plain text. {ADVICE}"
-                yield pod.owner, f"{field}.value", message
+                yield violation(pod.owner, f"{field}.value", message)
         for field, argument in walk(container.spec, "args|command[]", container.field):
             if reveals_credential(text(argument)):
                 message = f"the argument looks like a credential in plain text. {ADVICE}"
-                yield pod.owner, field, message
+                yield violation(pod.owner, field, message)
 
 
 @rule("credential-in-config-map", RuleSeverity.DEFAULT_ERROR, per_object=True)
-def credential_in_config_map(view: ClusterView) -> Iterator[Problem]:
+def credential_in_config_map(view: ClusterView) -> Iterator[Finding]:
     """No value of a ConfigMap looks like a credential."""
     for identity, manifest in view.of_kinds("ConfigMap"):
         for key, value in string_map(manifest, "data").items():
@@ -104,15 +105,17 @@ def credential_in_config_map(view: ClusterView) -> Iterator[Problem]:
                 CREDENTIAL_NAME.fullmatch(key) and "\n" not in value and not HARMLESS_VALUE.fullmatch(value)
             )
             if named_like_credential or reveals_credential(value):
-                yield identity, f"data[{key}]", f"the value looks like a credential in plain text. {ADVICE}"
+                yield violation(
+                    identity, f"data[{key}]", f"the value looks like a credential in plain text. {ADVICE}"
+                )
 
 
 @rule("credential-in-helm-values", RuleSeverity.DEFAULT_ERROR, per_object=True)
-def credential_in_helm_values(view: ClusterView) -> Iterator[Problem]:
+def credential_in_helm_values(view: ClusterView) -> Iterator[Finding]:
     """No repository URL or Helm value in one of your Argo CD or Flux objects looks like a credential."""
     for identity, manifest in view.of_kinds(_GITOPS_KINDS):
         for field in credential_fields(manifest):
-            yield identity, field, source_credential_message(field)
+            yield violation(identity, field, source_credential_message(field))
 
 
 _GITOPS_KINDS: Final = (

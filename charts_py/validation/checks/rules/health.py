@@ -8,6 +8,7 @@ from typing import Final
 
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import integer, mapping, number, text, texts
+from charts_py.contract.finding import Finding
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId, qualified_kind
 from charts_py.contract.scheduling import pod_resources
@@ -15,7 +16,7 @@ from charts_py.contract.schema.quantity import Quantity, is_smaller, parse_quant
 from charts_py.contract.workload_kinds import REPLICATED, SURGING, autoscaler_kind
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.pods import Container, PodTemplate
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 from charts_py.validation.checks.rules.consensus import is_consensus, voter_count
 from charts_py.validation.checks.rules.network import service_selector
 from charts_py.validation.checks.rules.scaling import HORIZONTAL, scaled_template
@@ -26,51 +27,49 @@ DEFAULT_GRACE_SECONDS: Final = 30
 SLEEP: Final = re.compile(r"\bsleep\s+(\d{1,6})\b")
 
 
-def _missing_probes(view: ClusterView, probe: str, impact: str) -> Iterator[Problem]:
+def _missing_probes(view: ClusterView, probe: str, impact: str) -> Iterator[Finding]:
     for pod, container in view.containers():
         # A headroom placeholder pod does no work that could hang, and it serves no requests.
         needs_probes = pod.long_running and text(pod.spec, "priorityClassName") != names.SPARE_ROOM
         if needs_probes and container.role == "main" and not mapping(container.spec, probe):
-            message = f"container {container.name} has no {probe}, so {impact}. Add the probe."
-            yield pod.owner, f"{container.field}.{probe}", message
+            problem = f"container {container.name} has no {probe}, so {impact}"
+            yield violation(pod.owner, f"{container.field}.{probe}", problem, "add the probe")
 
 
 @rule("liveness-probe-missing", RuleSeverity.STYLE, per_object=True)
-def liveness_probe_missing(view: ClusterView) -> Iterator[Problem]:
+def liveness_probe_missing(view: ClusterView) -> Iterator[Finding]:
     """Every container of a long-running workload has a livenessProbe."""
     return _missing_probes(view, "livenessProbe", "a hung process would never be restarted")
 
 
 @rule("readiness-probe-missing", RuleSeverity.STYLE, per_object=True)
-def readiness_probe_missing(view: ClusterView) -> Iterator[Problem]:
+def readiness_probe_missing(view: ClusterView) -> Iterator[Finding]:
     """Every container of a long-running workload has a readinessProbe."""
     return _missing_probes(view, "readinessProbe", "it would receive requests before it is ready")
 
 
 @rule("image-untagged", RuleSeverity.STYLE, per_object=True)
-def image_untagged(view: ClusterView) -> Iterator[Problem]:
+def image_untagged(view: ClusterView) -> Iterator[Finding]:
     """Every container image has a tag or a digest."""
     for pod, container in view.containers():
         image = text(container.spec, "image")
         if not Image.parse(image).tag and not Image.parse(image).digest:
-            message = f"{image!r} has no tag, which means latest. Pin the version that you tested."
-            yield pod.owner, f"{container.field}.image", message
+            problem = f"{image!r} has no tag, which means latest"
+            yield violation(pod.owner, f"{container.field}.image", problem, "pin the version that you tested")
 
 
 @rule("image-latest", RuleSeverity.STYLE, per_object=True)
-def image_latest(view: ClusterView) -> Iterator[Problem]:
+def image_latest(view: ClusterView) -> Iterator[Finding]:
     """No container image uses the tag `latest`, which can refer to a different image on every pull."""
     for pod, container in view.containers():
         image = text(container.spec, "image")
         if Image.parse(image).tag == "latest":
-            message = (
-                f"{image!r} can refer to a different image on every pull. Pin the version that you tested."
-            )
-            yield pod.owner, f"{container.field}.image", message
+            problem = f"{image!r} can refer to a different image on every pull"
+            yield violation(pod.owner, f"{container.field}.image", problem, "pin the version that you tested")
 
 
 @rule("update-loses-capacity", RuleSeverity.ERROR)
-def update_loses_capacity(view: ClusterView) -> Iterator[Problem]:
+def update_loses_capacity(view: ClusterView) -> Iterator[Finding]:
     """The API's rolling update starts a new pod before it stops an old one.
 
     Its maxUnavailable is 0 and maxSurge is at least 1.
@@ -81,20 +80,20 @@ def update_loses_capacity(view: ClusterView) -> Iterator[Problem]:
         return
     strategy = mapping(manifest, "spec", "strategy")
     if strategy.get("type", "RollingUpdate") != "RollingUpdate":
-        message = f"strategy {strategy.get('type')} stops every pod first. Use RollingUpdate."
-        yield owner, "spec.strategy.type", message
+        problem = f"strategy {strategy.get('type')} stops every pod first"
+        yield violation(owner, "spec.strategy.type", problem, "use RollingUpdate")
         return
     rolling = mapping(strategy, "rollingUpdate")
     for key, must_be_zero in (("maxUnavailable", True), ("maxSurge", False)):
         value = rolling.get(key, "25%")
         if (value in (0, "0%")) is not must_be_zero:
             expected = "0" if must_be_zero else "at least 1"
-            message = f"{key} is {value}, so an update would reduce capacity. It must be {expected}."
-            yield owner, f"spec.strategy.rollingUpdate.{key}", message
+            problem = f"{key} is {value}, so an update would reduce capacity"
+            yield violation(owner, f"spec.strategy.rollingUpdate.{key}", problem, f"it must be {expected}")
 
 
 @rule("pre-stop-missing", RuleSeverity.STYLE)
-def pre_stop_missing(view: ClusterView) -> Iterator[Problem]:
+def pre_stop_missing(view: ClusterView) -> Iterator[Finding]:
     """Every Deployment behind a Service has a preStop hook.
 
     The hook keeps a pod serving until its endpoint is removed.
@@ -110,11 +109,12 @@ def pre_stop_missing(view: ClusterView) -> Iterator[Problem]:
         for container in pod.containers:
             pre_stop = mapping(container.spec, "lifecycle", "preStop")
             if container.role == "main" and container.ports and not pre_stop:
-                message = (
-                    "the container has no preStop hook, but requests keep arriving after SIGTERM until "
-                    "every node has removed the endpoint. Add a preStop sleep of a few seconds."
+                problem = (
+                    "the container has no preStop hook, but requests keep arriving after SIGTERM until every "
+                    "node has removed the endpoint"
                 )
-                yield pod.owner, f"{container.field}.lifecycle.preStop", message
+                fix = "add a preStop sleep of a few seconds"
+                yield violation(pod.owner, f"{container.field}.lifecycle.preStop", problem, fix)
 
 
 def pre_stop_seconds(container: Container) -> int | None:
@@ -129,19 +129,19 @@ def pre_stop_seconds(container: Container) -> int | None:
 
 
 @rule("grace-shorter-than-pre-stop", RuleSeverity.STYLE, per_object=True)
-def grace_shorter_than_pre_stop(view: ClusterView) -> Iterator[Problem]:
+def grace_shorter_than_pre_stop(view: ClusterView) -> Iterator[Finding]:
     """Every pod's termination grace period is longer than its preStop sleep, which is part of it."""
     for pod in view.pods:
         grace = integer(pod.spec, "terminationGracePeriodSeconds", default=DEFAULT_GRACE_SECONDS)
         for container in pod.containers:
             seconds = pre_stop_seconds(container)
             if seconds is not None and seconds >= grace:
-                message = (
+                problem = (
                     f"the preStop hook of {container.name} sleeps for {seconds} s, which uses up the grace "
-                    f"period of {grace} s, so the process would be killed during a request. Raise the "
-                    "grace period to cover the sleep and the time to finish requests."
+                    f"period of {grace} s, so the process would be killed during a request"
                 )
-                yield pod.owner, f"{pod.spec_field}.terminationGracePeriodSeconds", message
+                fix = "raise the grace period to cover the sleep and the time to finish requests"
+                yield violation(pod.owner, f"{pod.spec_field}.terminationGracePeriodSeconds", problem, fix)
 
 
 REQUIRED_RESOURCES: Final = ("cpu", "memory")
@@ -149,39 +149,42 @@ NANO: Final = 10**9
 
 
 @rule("requests-missing", RuleSeverity.STYLE, per_object=True)
-def requests_missing(view: ClusterView) -> Iterator[Problem]:
+def requests_missing(view: ClusterView) -> Iterator[Finding]:
     """Every container requests CPU and memory, which the scheduler and the HPA depend on."""
     for pod, container in view.containers():
         requests = mapping(container.spec, "resources", "requests")
         for resource in REQUIRED_RESOURCES:
             if resource not in requests and container.role != "ephemeral":
-                message = f"container {container.name} has no {resource} request. Set one."
-                yield pod.owner, f"{container.field}.resources.requests.{resource}", message
+                problem = f"container {container.name} has no {resource} request"
+                fix = "set one"
+                yield violation(pod.owner, f"{container.field}.resources.requests.{resource}", problem, fix)
 
 
 @rule("memory-limit-missing", RuleSeverity.STYLE, per_object=True)
-def memory_limit_missing(view: ClusterView) -> Iterator[Problem]:
+def memory_limit_missing(view: ClusterView) -> Iterator[Finding]:
     """Every container has a memory limit, so that a leak kills only that container and not its node."""
     for pod, container in view.containers():
         limits = mapping(container.spec, "resources", "limits")
         if "memory" not in limits and container.role != "ephemeral":
-            message = f"container {container.name} has no memory limit. Set one above its peak usage."
-            yield pod.owner, f"{container.field}.resources.limits.memory", message
+            problem = f"container {container.name} has no memory limit"
+            fix = "set one above its peak usage"
+            yield violation(pod.owner, f"{container.field}.resources.limits.memory", problem, fix)
 
 
 @rule("limit-below-request", RuleSeverity.ERROR, refused=True, per_object=True)
-def limit_below_request(view: ClusterView) -> Iterator[Problem]:
+def limit_below_request(view: ClusterView) -> Iterator[Finding]:
     """No container's limit is less than its request."""
     for pod, container in view.containers():
         limits = mapping(container.spec, "resources", "limits")
         for resource, requested in mapping(container.spec, "resources", "requests").items():
             if is_smaller(limits.get(resource), requested):
-                message = f"the limit {limits[resource]} is below the request {requested}. Raise the limit."
-                yield pod.owner, f"{container.field}.resources.limits.{resource}", message
+                problem = f"the limit {limits[resource]} is below the request {requested}"
+                fix = "raise the limit"
+                yield violation(pod.owner, f"{container.field}.resources.limits.{resource}", problem, fix)
 
 
 @rule("quota-too-small", RuleSeverity.STYLE)
-def quota_too_small(view: ClusterView) -> Iterator[Problem]:
+def quota_too_small(view: ClusterView) -> Iterator[Finding]:
     """Every ResourceQuota has capacity for its namespace's pods.
 
     The pods are counted at their autoscalers' maximum, plus one pod for each rolling update.
@@ -197,12 +200,12 @@ def quota_too_small(view: ClusterView) -> Iterator[Problem]:
             demand_nano = _quota_demand(name, pods, counts)
             if quota_nano is not None and demand_nano is not None and demand_nano > quota_nano:
                 demand = Quantity(nano=demand_nano, binary=name.endswith("memory")).rounded_up()
-                message = (
+                problem = (
                     f"the quota of {allowed} is less than the {demand} that the namespace's workloads need "
-                    "at their maximum scale, so some pods would be rejected. Raise the quota, or lower the "
-                    "autoscaler's maximum."
+                    "at their maximum scale, so some pods would be rejected"
                 )
-                yield identity, f"spec.hard[{name}]", message
+                fix = "raise the quota, or lower the autoscaler's maximum"
+                yield violation(identity, f"spec.hard[{name}]", problem, fix)
 
 
 def _max_pod_counts(view: ClusterView) -> dict[ObjectId, int]:

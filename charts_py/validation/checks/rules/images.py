@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, text, texts
+from charts_py.contract.finding import Finding
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.runtime_images import is_local_image
@@ -17,36 +18,34 @@ from charts_py.inputs.documents import parse_json
 from charts_py.resources.image_policy import NAMESPACES
 from charts_py.validation.checks.cluster_view import POD, ClusterView
 from charts_py.validation.checks.pods import CONTAINERS
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 
 
 @rule("runtime-image-unsupported", RuleSeverity.ERROR, per_object=True)
-def runtime_image_unsupported(view: ClusterView) -> Iterator[Problem]:
+def runtime_image_unsupported(view: ClusterView) -> Iterator[Finding]:
     """No container in a fleet runs a NovaCron image whose tag is older than the oldest supported version."""
     if not view.in_fleet:
         return
     for owner, field, image in view.fields(POD, f"{CONTAINERS}.image"):
         if is_unsupported_image(text(image)):
-            yield owner, field, f"{unsupported_message(text(image))}; use the tag {VERSION}"
+            yield violation(owner, field, f"{unsupported_message(text(image))}; use the tag {VERSION}")
 
 
 @rule("runtime-image-unowned", RuleSeverity.ERROR, per_object=True)
-def runtime_image_unowned(view: ClusterView) -> Iterator[Problem]:
+def runtime_image_unowned(view: ClusterView) -> Iterator[Finding]:
     """No container in a fleet pulls a NovaCron image from a Docker Hub name that anyone could own."""
     if not view.in_fleet:
         return
     for pod, container in view.containers():
         image = text(container.spec, "image")
         if is_local_image(image) and text(container.spec, "imagePullPolicy") != "Never":
-            message = (
-                f"nodes would pull {image} from Docker Hub, where anyone could own the name. Name your "
-                "registry in the image, or set imagePullPolicy to Never."
-            )
-            yield pod.owner, f"{container.field}.image", message
+            problem = f"nodes would pull {image} from Docker Hub, where anyone could own the name"
+            fix = "name your registry in the image, or set imagePullPolicy to Never"
+            yield violation(pod.owner, f"{container.field}.image", problem, fix)
 
 
 @rule("image-not-allowed", RuleSeverity.ERROR)
-def image_not_allowed(view: ClusterView) -> Iterator[Problem]:
+def image_not_allowed(view: ClusterView) -> Iterator[Finding]:
     """If imagePolicy is set, every container image is pinned by digest and from an allowed registry.
 
     This applies to NovaCron's namespaces.
@@ -63,7 +62,7 @@ def image_not_allowed(view: ClusterView) -> Iterator[Problem]:
             message = f"{image} is not from any registry in imagePolicy.registries: {', '.join(registries)}"
         else:
             continue
-        yield owner, field, message
+        yield violation(owner, field, message)
 
 
 _ImageReference = tuple[ObjectId, str, str, str]

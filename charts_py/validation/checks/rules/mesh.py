@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import entries, mapping, mappings, number, string_map, text, texts, walk
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule, suggest
-from charts_py.validation.checks.rules.network import selector_advice, service_port_problem
+from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
+from charts_py.validation.checks.rules.network import check_service_port, selector_advice
 
 VIRTUAL_SERVICE: Final = "VirtualService.networking.istio.io"
 DESTINATION_RULE: Final = "DestinationRule.networking.istio.io"
@@ -50,7 +51,7 @@ def _workload_selectors(
 
 
 @rule("mesh-policy-selects-nothing", RuleSeverity.REFERENCE)
-def mesh_policy_selects_nothing(view: ClusterView) -> Iterator[Problem]:
+def mesh_policy_selects_nothing(view: ClusterView) -> Iterator[Finding]:
     """Every workload selector of an Istio object matches pods in its namespace.
 
     For a Gateway or an object in the root namespace, the pods may be in any namespace.
@@ -58,12 +59,13 @@ def mesh_policy_selects_nothing(view: ClusterView) -> Iterator[Problem]:
     for identity, field, selector, namespaces in _workload_selectors(view, *WORKLOAD_SELECTOR_PATHS):
         if not view.selects(selector, namespaces):
             scope = "any namespace" if namespaces is None else ", ".join(namespaces)
-            message = f"no pod in {scope} matches {selectors.render(selector)}. {selector_advice(view)}"
-            yield identity, field, message
+            query = selectors.render(selector)
+            problem = f"no pod in {scope} matches {query}"
+            yield violation(identity, field, problem, selector_advice(view), missing=query)
 
 
 @rule("mesh-policy-port-missing", RuleSeverity.REFERENCE)
-def mesh_policy_port_missing(view: ClusterView) -> Iterator[Problem]:
+def mesh_policy_port_missing(view: ClusterView) -> Iterator[Finding]:
     """Every port that a PeerAuthentication or AuthorizationPolicy names is declared by the selected pods."""
     for identity, _, selector, namespaces in _workload_selectors(
         view, PEER_AUTHENTICATION, AUTHORIZATION_POLICY
@@ -74,11 +76,9 @@ def mesh_policy_port_missing(view: ClusterView) -> Iterator[Problem]:
         for field, port in _policy_ports(view.by_id[identity]):
             if not any(pod.has_port(port) for pod in pods):
                 declared = "; ".join(f"{pod.owner}: {pod.port_list()}" for pod in pods)
-                message = (
-                    f"no selected pod declares port {port}; the declared ports are {declared}. Istio expects "
-                    "a container port here, not a Service port."
-                )
-                yield identity, field, message
+                problem = f"no selected pod declares port {port}; the declared ports are {declared}"
+                fix = "use a container port here, not a Service port"
+                yield violation(identity, field, problem, fix, missing=port)
 
 
 def _policy_ports(manifest: Manifest) -> Iterator[tuple[str, int]]:
@@ -89,7 +89,7 @@ def _policy_ports(manifest: Manifest) -> Iterator[tuple[str, int]]:
 
 
 @rule("mesh-principal-missing", RuleSeverity.REFERENCE)
-def mesh_principal_missing(view: ClusterView) -> Iterator[Problem]:
+def mesh_principal_missing(view: ClusterView) -> Iterator[Finding]:
     """Every principal, service account and namespace that an AuthorizationPolicy names exists."""
     source = "spec.rules[].from[].source"
     accounts: list[tuple[ObjectId, str, str, str]] = []
@@ -98,11 +98,9 @@ def mesh_principal_missing(view: ClusterView) -> Iterator[Problem]:
         if len(parts) == 5 and parts[1] == "ns" and parts[3] == "sa":
             accounts.append((policy, field, parts[2], parts[4]))
         elif "*" not in principal:
-            message = (
-                f"{principal!r} is not a valid principal. Use the format <trust "
-                "domain>/ns/<namespace>/sa/<service account>."
-            )
-            yield policy, field, message
+            problem = f"{principal!r} is not a valid principal"
+            fix = "use the format <trust domain>/ns/<namespace>/sa/<service account>"
+            yield violation(policy, field, problem, fix)
     for policy, field, account in view.texts(
         AUTHORIZATION_POLICY, f"{source}.serviceAccounts|notServiceAccounts[]"
     ):
@@ -113,15 +111,14 @@ def mesh_principal_missing(view: ClusterView) -> Iterator[Problem]:
     for policy, field, namespace, name in accounts:
         if "*" in namespace:
             continue
-        message = view.reference_problem("Namespace", "", namespace)
-        if not message and "*" not in name:
-            message = view.reference_problem("ServiceAccount", namespace, name)
-        if message:
-            yield policy, field, message
+        findings = list(view.check_reference(policy, field, "Namespace", "", namespace))
+        yield from findings
+        if not findings and "*" not in name:
+            yield from view.check_reference(policy, field, "ServiceAccount", namespace, name)
 
 
 @rule("gateway-secret-missing", RuleSeverity.REFERENCE)
-def gateway_secret_missing(view: ClusterView) -> Iterator[Problem]:
+def gateway_secret_missing(view: ClusterView) -> Iterator[Finding]:
     """Every TLS Secret of an Istio Gateway exists in the namespace of the gateway's pods."""
     for identity, manifest in view.of_kinds(GATEWAY):
         selector = selectors.from_labels(string_map(manifest, "spec", "selector"))
@@ -130,10 +127,10 @@ def gateway_secret_missing(view: ClusterView) -> Iterator[Problem]:
         default_namespaces = sorted(pod_namespaces or {identity.namespace})
         for field, credential in walk(manifest, "spec.servers[].tls.credentialName"):
             secret_namespace, _, name = text(credential).rpartition("://")[2].rpartition("/")
-            for namespace in [secret_namespace] if secret_namespace else default_namespaces:
-                if name and (problem := view.reference_problem("Secret", namespace, name)):
-                    message = f"{problem} The gateway reads the Secret from the namespace of its pods."
-                    yield identity, field, message
+            for namespace in ([secret_namespace] if secret_namespace else default_namespaces) if name else ():
+                for finding in view.check_reference(identity, field, "Secret", namespace, name):
+                    fix = f"{finding.fix}. The gateway reads the Secret from the namespace of its pods"
+                    yield replace(finding, fix=fix)
 
 
 def _gateways(
@@ -147,7 +144,7 @@ def _gateways(
 
 
 @rule("virtual-service-gateway-missing", RuleSeverity.REFERENCE)
-def virtual_service_gateway_missing(view: ClusterView) -> Iterator[Problem]:
+def virtual_service_gateway_missing(view: ClusterView) -> Iterator[Finding]:
     """Every Gateway that a VirtualService names exists."""
     for identity, manifest in view.of_kinds(VIRTUAL_SERVICE):
         for field, namespace, name, _ in _gateways(view, identity, manifest):
@@ -155,7 +152,7 @@ def virtual_service_gateway_missing(view: ClusterView) -> Iterator[Problem]:
 
 
 @rule("virtual-service-host-unserved", RuleSeverity.REFERENCE)
-def virtual_service_host_unserved(view: ClusterView) -> Iterator[Problem]:
+def virtual_service_host_unserved(view: ClusterView) -> Iterator[Finding]:
     """Every host of a VirtualService is served by one of its Gateways, or is a Service of the mesh."""
     for identity, field, host in view.texts(VIRTUAL_SERVICE, "spec.hosts[]"):
         manifest = view.by_id[identity]
@@ -163,7 +160,7 @@ def virtual_service_host_unserved(view: ClusterView) -> Iterator[Problem]:
         bound = texts(manifest, "spec", "gateways")
         in_mesh = resolve_host(view, host, identity.namespace) is not None
         if not in_mesh and (not bound or bound == [MESH]):
-            yield identity, field, unresolved_host_message(view, host, identity.namespace)
+            yield _unresolved_host(view, identity, field, host)
         # The hosts of an external Gateway are unknown.
         defined = [gateway for _, _, _, gateway in gateways if gateway is not None]
         hosts = [each for gateway in defined for _, each in walk(gateway, "spec.servers[].hosts[]")]
@@ -172,11 +169,8 @@ def virtual_service_host_unserved(view: ClusterView) -> Iterator[Problem]:
             continue
         if not any(host_matches(each, host) for each in served):
             listing = ", ".join(f"{namespace}/{name}" for _, namespace, name, _ in gateways)
-            message = (
-                f"Gateway {listing} serves {', '.join(served) or 'no host'}, not {host}. Add the host to a "
-                "gateway or remove it here."
-            )
-            yield identity, field, message
+            problem = f"Gateway {listing} serves {', '.join(served) or 'no host'}, not {host}"
+            yield violation(identity, field, problem, "add the host to a gateway or remove it here")
 
 
 def _destinations(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
@@ -189,16 +183,16 @@ def _destinations(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
 
 
 @rule("virtual-service-destination-missing", RuleSeverity.REFERENCE)
-def virtual_service_destination_missing(view: ClusterView) -> Iterator[Problem]:
+def virtual_service_destination_missing(view: ClusterView) -> Iterator[Finding]:
     """Every destination of a VirtualService is a Service or ServiceEntry that exists."""
     for owner, field, destination in _destinations(view):
         host = text(destination, "host")
         if resolve_host(view, host, owner.namespace) is None:
-            yield owner, f"{field}.host", unresolved_host_message(view, host, owner.namespace)
+            yield _unresolved_host(view, owner, f"{field}.host", host)
 
 
 @rule("virtual-service-port-missing", RuleSeverity.REFERENCE)
-def virtual_service_port_missing(view: ClusterView) -> Iterator[Problem]:
+def virtual_service_port_missing(view: ClusterView) -> Iterator[Finding]:
     """Every destination port of a VirtualService exists on its Service.
 
     The port is specified if the Service has several ports.
@@ -209,14 +203,14 @@ def virtual_service_port_missing(view: ClusterView) -> Iterator[Problem]:
             continue
         port = number(destination, "port", "number")
         if port is None and len(mappings(view.get("Service", *service), "spec", "ports")) > 1:
-            message = f"Service {'/'.join(service)} has several ports. Select one with port.number."
-            yield owner, f"{field}.port", message
-        elif message := service_port_problem(view, *service, port):
-            yield owner, f"{field}.port", message
+            problem = f"Service {'/'.join(service)} has several ports"
+            yield violation(owner, f"{field}.port", problem, "select one with port.number")
+        else:
+            yield from check_service_port(view, owner, f"{field}.port", service, port)
 
 
 @rule("virtual-service-subset-missing", RuleSeverity.REFERENCE)
-def virtual_service_subset_missing(view: ClusterView) -> Iterator[Problem]:
+def virtual_service_subset_missing(view: ClusterView) -> Iterator[Finding]:
     """Every subset that a VirtualService names is defined by a DestinationRule for the same host."""
     defined: dict[tuple[str, str], list[str]] = {}
     for identity, manifest in view.of_kinds(DESTINATION_RULE):
@@ -227,24 +221,25 @@ def virtual_service_subset_missing(view: ClusterView) -> Iterator[Problem]:
         host, subset = text(destination, "host"), text(destination, "subset")
         service = _service_of(view, host, owner.namespace)
         if subset and service and subset not in (known := defined.get(service, [])):
-            message = (
+            problem = (
                 f"no DestinationRule for {host} defines subset {subset!r}{suggest(subset, known)}, so "
-                "requests would fail with status 503. Define the subset or correct the name."
+                "requests would fail with status 503"
             )
-            yield owner, f"{field}.subset", message
+            fix = "define the subset or correct the name"
+            yield violation(owner, f"{field}.subset", problem, fix, missing=subset, candidates=known)
 
 
 @rule("destination-rule-host-missing", RuleSeverity.REFERENCE)
-def destination_rule_host_missing(view: ClusterView) -> Iterator[Problem]:
+def destination_rule_host_missing(view: ClusterView) -> Iterator[Finding]:
     """Every DestinationRule is for a Service or ServiceEntry that exists."""
     for identity, manifest in view.of_kinds(DESTINATION_RULE):
         host = text(manifest, "spec", "host")
         if resolve_host(view, host, identity.namespace) is None:
-            yield identity, "spec.host", unresolved_host_message(view, host, identity.namespace)
+            yield _unresolved_host(view, identity, "spec.host", host)
 
 
 @rule("destination-rule-subset-selects-nothing", RuleSeverity.REFERENCE)
-def destination_rule_subset_selects_nothing(view: ClusterView) -> Iterator[Problem]:
+def destination_rule_subset_selects_nothing(view: ClusterView) -> Iterator[Finding]:
     """Every subset of a DestinationRule selects pods of its Service."""
     for identity, manifest in view.of_kinds(DESTINATION_RULE):
         service = _service_of(view, text(manifest, "spec", "host"), identity.namespace)
@@ -254,15 +249,13 @@ def destination_rule_subset_selects_nothing(view: ClusterView) -> Iterator[Probl
         for field, subset in entries(manifest, "spec.subsets[]"):
             selector = selectors.from_labels({**mapping(spec, "selector"), **mapping(subset, "labels")})
             if not view.selects(selector, [service[0]]):
-                message = (
-                    f"no pod of the Service matches {selectors.render(selector)}. "
-                    "Correct the subset's labels."
-                )
-                yield identity, f"{field}.labels", message
+                problem = f"no pod of the Service matches {selectors.render(selector)}"
+                fix = "correct the subset's labels"
+                yield violation(identity, f"{field}.labels", problem, fix, missing=selectors.render(selector))
 
 
 @rule("destination-rule-failover-without-outlier-detection", RuleSeverity.STYLE)
-def destination_rule_failover_without_outlier_detection(view: ClusterView) -> Iterator[Problem]:
+def destination_rule_failover_without_outlier_detection(view: ClusterView) -> Iterator[Finding]:
     """Every traffic policy with locality failover sets outlierDetection.
 
     Without it, Istio never fails over.
@@ -271,11 +264,12 @@ def destination_rule_failover_without_outlier_detection(view: ClusterView) -> It
         policy = mapping(manifest, "spec", "trafficPolicy")
         locality = mapping(policy, "loadBalancer", "localityLbSetting")
         if locality and locality.get("enabled") is not False and "outlierDetection" not in policy:
-            message = (
+            problem = (
                 "locality failover needs outlierDetection, because Istio otherwise never marks an endpoint "
-                "as unhealthy. Add spec.trafficPolicy.outlierDetection."
+                "as unhealthy"
             )
-            yield identity, "spec.trafficPolicy.loadBalancer.localityLbSetting", message
+            fix = "add spec.trafficPolicy.outlierDetection"
+            yield violation(identity, "spec.trafficPolicy.loadBalancer.localityLbSetting", problem, fix)
 
 
 CLUSTER_DOMAIN: Final = "svc.cluster.local"
@@ -329,14 +323,14 @@ def host_matches(pattern: str, host: str) -> bool:
     return pattern.startswith("*.") and host.removeprefix("*").endswith(pattern[1:])
 
 
-def unresolved_host_message(view: ClusterView, host: str, namespace: str) -> str:
+def _unresolved_host(view: ClusterView, owner: ObjectId, field: str, host: str) -> Finding:
     if "." in host and not host.endswith(CLUSTER_DOMAIN):
-        return (
-            f"host {host} does not match a Service, because Istio only expands names without dots. Use "
-            f"<service>.<namespace>.{CLUSTER_DOMAIN}, or declare a ServiceEntry for the host."
+        problem = f"host {host} does not match a Service, because Istio only expands names without dots"
+        fix = f"use <service>.<namespace>.{CLUSTER_DOMAIN}, or declare a ServiceEntry for the host"
+    else:
+        problem = (
+            f"host {host} (resolved from namespace {owner.namespace}) matches no Service or ServiceEntry in "
+            "this cluster"
         )
-    alternative = view.fleet_advice(", or list the Service under `existing`")
-    return (
-        f"host {host} (resolved from namespace {namespace}) matches no Service or ServiceEntry in this "
-        f"cluster. Correct the host{alternative}."
-    )
+        fix = f"correct the host{view.fleet_advice(', or list the Service under `existing`')}"
+    return violation(owner, field, problem, fix, missing=host)

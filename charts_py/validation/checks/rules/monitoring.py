@@ -9,6 +9,7 @@ from typing import Final
 
 from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import mapping, mappings, string_map, text, texts, value_at, walk
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.processes.exporters import EXPORTERS
 from charts_py.contract.processes.metrics import METRICS
@@ -17,28 +18,29 @@ from charts_py.resources.monitoring import gateway_metrics
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.label_index import LabelIndex
 from charts_py.validation.checks.pods import PodTemplate
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule, suggest
+from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
 
 POD_MONITOR, SERVICE_MONITOR = "PodMonitor.monitoring.coreos.com", "ServiceMonitor.monitoring.coreos.com"
 
 
 @rule("monitor-selects-nothing", RuleSeverity.REFERENCE)
-def monitor_selects_nothing(view: ClusterView) -> Iterator[Problem]:
+def monitor_selects_nothing(view: ClusterView) -> Iterator[Finding]:
     """Every PodMonitor selects pods and every ServiceMonitor selects Services."""
     for identity, manifest in view.of_kinds(f"{POD_MONITOR} {SERVICE_MONITOR}"):
         selector = mapping(manifest, "spec", "selector")
         namespaces = _monitored_namespaces(view, identity, manifest)
         noun, find = ("pod", ClusterView.selects) if identity.kind == "PodMonitor" else ("Service", _services)
         if not find(view, selector, namespaces):
-            message = (
-                f"no {noun} in {', '.join(namespaces) or 'any namespace'} "
-                f"matches {selectors.render(selector)}. Correct the selector or the namespaces."
+            problem = (
+                f"no {noun} in {', '.join(namespaces) or 'any namespace'} matches "
+                f"{selectors.render(selector)}"
             )
-            yield identity, "spec.selector", message
+            fix = "correct the selector or the namespaces"
+            yield violation(identity, "spec.selector", problem, fix, missing=selectors.render(selector))
 
 
 @rule("monitor-port-missing", RuleSeverity.REFERENCE)
-def monitor_port_missing(view: ClusterView) -> Iterator[Problem]:
+def monitor_port_missing(view: ClusterView) -> Iterator[Finding]:
     """Every port name that a monitor scrapes exists on the selected pods or Services."""
     for identity, manifest in view.of_kinds(f"{POD_MONITOR} {SERVICE_MONITOR}"):
         selector = mapping(manifest, "spec", "selector")
@@ -55,10 +57,10 @@ def monitor_port_missing(view: ClusterView) -> Iterator[Problem]:
         for field, port in walk(manifest, path):
             for owner, ports in targets:
                 if text(port) and port not in ports:
-                    message = (
-                        f"{owner} has no port named {port!r}{suggest(port, ports)}. Use a declared name."
+                    problem = f"{owner} has no port named {port!r}{suggest(port, ports)}"
+                    yield violation(
+                        identity, field, problem, "use a declared name", missing=port, candidates=ports
                     )
-                    yield identity, field, message
 
 
 def _port_names(pod: PodTemplate) -> list[str]:
@@ -101,7 +103,7 @@ KNOWN_SERIES: Final = frozenset(series for metric in METRICS for series in metri
 
 
 @rule("dashboard-metric-unknown", RuleSeverity.STYLE, per_object=True)
-def dashboard_metric_unknown(view: ClusterView) -> Iterator[Problem]:
+def dashboard_metric_unknown(view: ClusterView) -> Iterator[Finding]:
     """Every metric in a NovaCron dashboard is exported by NovaCron or by a known exporter."""
     for identity, manifest in view.of_kinds("ConfigMap"):
         if string_map(manifest, "metadata", "labels").get(labels.MANAGED_BY_KEY) != labels.MANAGED_BY:
@@ -112,12 +114,15 @@ def dashboard_metric_unknown(view: ClusterView) -> Iterator[Problem]:
                 queried = [metric_names(text(query)) for _, query in walk(panel, "targets[].expr")]
                 unknown = [name for names in queried for name in sorted(names - KNOWN_SERIES)]
                 for name in unknown:
-                    message = (
+                    problem = (
                         f"panel {text(panel, 'title')!r} queries {name}, which no known exporter "
-                        f"provides{suggest(name, sorted(KNOWN_SERIES))}. Correct the name, or add it to its "
-                        "exporter in charts_py/contract/processes/exporters.py."
+                        f"provides{suggest(name, sorted(KNOWN_SERIES))}"
                     )
-                    yield identity, f"data[{file}]", message
+                    fix = (
+                        "correct the name, or add it to its exporter in "
+                        "charts_py/contract/processes/exporters.py"
+                    )
+                    yield violation(identity, f"data[{file}]", problem, fix)
 
 
 _STRINGS_AND_COMMENTS: Final = re.compile(

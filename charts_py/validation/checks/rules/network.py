@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Final
 
 from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import entries, mapping, mappings, number, text, value_at, walk
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
-from charts_py.validation.checks.cluster_view import ClusterView
+from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.pods import PodTemplate, format_ports
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule, suggest
+from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
 
 NETWORK_POLICY: Final = "NetworkPolicy.networking.k8s.io"
 SIDECAR_PORTS: Final = range(15000, 15100)
@@ -23,16 +25,16 @@ def service_selector(service: Mapping[str, Any]) -> selectors.Selector:
 
 
 @rule("service-selects-nothing", RuleSeverity.REFERENCE)
-def service_selects_nothing(view: ClusterView) -> Iterator[Problem]:
+def service_selects_nothing(view: ClusterView) -> Iterator[Finding]:
     """Every Service with a selector matches pods in its namespace."""
     for identity, manifest in view.of_kinds("Service"):
         selector = service_selector(manifest)
         if not selectors.is_empty(selector) and not view.selects(selector, [identity.namespace]):
-            yield identity, "spec.selector", _no_match(view, selector, identity.namespace)
+            yield _no_match(view, identity, "spec.selector", selector)
 
 
 @rule("service-target-port-missing", RuleSeverity.REFERENCE)
-def service_target_port_missing(view: ClusterView) -> Iterator[Problem]:
+def service_target_port_missing(view: ClusterView) -> Iterator[Finding]:
     """Every target port of a Service is declared by each workload that the Service selects."""
     for identity, manifest in view.of_kinds("Service"):
         selector = service_selector(manifest)
@@ -49,24 +51,24 @@ def service_target_port_missing(view: ClusterView) -> Iterator[Problem]:
                 continue  # Charts often give a Job the labels of the pods that serve the port.
 
             for pod in lacking:
-                message = (
-                    f"{pod.owner} declares no {protocol} port {target}; it declares {pod.port_list()}. "
-                    "Use the name of a declared container port."
+                problem = f"{pod.owner} declares no {protocol} port {target}; it declares {pod.port_list()}"
+                fix = "use the name of a declared container port"
+                yield violation(
+                    identity, f"{field}.targetPort", problem, fix, target=pod.owner, missing=target
                 )
-                yield identity, f"{field}.targetPort", message
 
 
 @rule("pdb-selects-nothing", RuleSeverity.REFERENCE)
-def pdb_selects_nothing(view: ClusterView) -> Iterator[Problem]:
+def pdb_selects_nothing(view: ClusterView) -> Iterator[Finding]:
     """Every PodDisruptionBudget matches pods in its namespace."""
     for identity, manifest in view.of_kinds("PodDisruptionBudget.policy"):
         selector = mapping(manifest, "spec", "selector")
         if selectors.is_empty(selector) or not view.selects(selector, [identity.namespace]):
-            yield identity, "spec.selector", _no_match(view, selector, identity.namespace)
+            yield _no_match(view, identity, "spec.selector", selector)
 
 
 @rule("network-policy-selects-nothing", RuleSeverity.REFERENCE)
-def network_policy_selects_nothing(view: ClusterView) -> Iterator[Problem]:
+def network_policy_selects_nothing(view: ClusterView) -> Iterator[Finding]:
     """Every NetworkPolicy matches pods.
 
     A policy is exempt if it selects its whole namespace or has the annotation novacron.io/selects-nothing.
@@ -76,15 +78,16 @@ def network_policy_selects_nothing(view: ClusterView) -> Iterator[Problem]:
         if selectors.is_empty(selector) or _may_select_nothing(manifest):
             continue
         if not view.selects(selector, [identity.namespace]):
-            message = (
-                f"{_no_match(view, selector, identity.namespace)} If the policy is meant to select nothing, "
-                f"give the reason in the annotation {labels.SELECTS_NOTHING}."
+            finding = _no_match(view, identity, "spec.podSelector", selector)
+            fix = (
+                f"{finding.fix}. If the policy is meant to select nothing, give the reason in the annotation "
+                f"{labels.SELECTS_NOTHING}"
             )
-            yield identity, "spec.podSelector", message
+            yield replace(finding, fix=fix)
 
 
 @rule("network-policy-peer-selects-nothing", RuleSeverity.REFERENCE)
-def network_policy_peer_selects_nothing(view: ClusterView) -> Iterator[Problem]:
+def network_policy_peer_selects_nothing(view: ClusterView) -> Iterator[Finding]:
     """Every peer of a NetworkPolicy is an IP block or matches existing pods and namespaces."""
     for identity, manifest in view.of_kinds(NETWORK_POLICY):
         if _may_select_nothing(manifest):
@@ -98,21 +101,18 @@ def network_policy_peer_selects_nothing(view: ClusterView) -> Iterator[Problem]:
             if not namespaces:
                 summary = selectors.render(mapping(peer, "namespaceSelector"))
                 addition = view.fleet_advice(", and list any that are created elsewhere under `existing`")
-                message = (
-                    f"no namespace matches {summary}. Select namespaces by the label "
-                    f"{labels.NAMESPACE_NAME}{addition}."
-                )
-                yield identity, f"{field}.namespaceSelector", message
+                problem = f"no namespace matches {summary}"
+                fix = f"select namespaces by the label {labels.NAMESPACE_NAME}{addition}"
+                yield violation(identity, f"{field}.namespaceSelector", problem, fix, missing=summary)
             elif not selectors.is_empty(selector) and not view.selects(selector, namespaces):
-                message = (
-                    f"no pod in {', '.join(namespaces)} matches {selectors.render(selector)}. "
-                    f"{selector_advice(view)}"
-                )
-                yield identity, f"{field}.podSelector", message
+                query = selectors.render(selector)
+                problem = f"no pod in {', '.join(namespaces)} matches {query}"
+                fix = selector_advice(view)
+                yield violation(identity, f"{field}.podSelector", problem, fix, missing=query)
 
 
 @rule("network-policy-port-missing", RuleSeverity.REFERENCE)
-def network_policy_port_missing(view: ClusterView) -> Iterator[Problem]:
+def network_policy_port_missing(view: ClusterView) -> Iterator[Finding]:
     """Every port that a NetworkPolicy allows is declared by the destination pods."""
     for identity, manifest in view.of_kinds(NETWORK_POLICY):
         selector = mapping(manifest, "spec", "podSelector")
@@ -135,45 +135,46 @@ def network_policy_port_missing(view: ClusterView) -> Iterator[Problem]:
 
 
 @rule("ingress-backend-missing", RuleSeverity.REFERENCE)
-def ingress_backend_missing(view: ClusterView) -> Iterator[Problem]:
+def ingress_backend_missing(view: ClusterView) -> Iterator[Finding]:
     """Every Ingress points to an existing Service port, and its TLS Secrets exist."""
     ingress = "Ingress.networking.k8s.io"
     backends = "spec.defaultBackend.service spec.rules[].http.paths[].backend.service"
     for identity, field, service in view.fields(ingress, backends):
         if name := text(service, "name"):
             port = value_at(service, "port", "name") or value_at(service, "port", "number")
-            if message := service_port_problem(view, identity.namespace, name, port):
-                yield identity, field, message
+            yield from check_service_port(view, identity, field, (identity.namespace, name), port)
     for identity, field, secret in view.texts(ingress, "spec.tls[].secretName"):
         annotations = mapping(view.by_id[identity], "metadata", "annotations")
         if secret and not any("cert-manager.io" in key for key in annotations):
             yield from view.check_reference(identity, field, "Secret", identity.namespace, secret)
 
 
-def service_port_problem(view: ClusterView, namespace: str, name: str, port: object) -> str:
-    """Return an error message if the Service or its port does not exist, or an empty string if both do.
+def check_service_port(
+    view: ClusterView, owner: ObjectId, field: str, service: tuple[str, str], port: object
+) -> Iterator[Finding]:
+    """Yield a finding unless the Service with this namespace and name exists and has the port, if any."""
+    manifest = view.get("Service", *service)
+    if manifest is None or port is None:
+        yield from view.check_reference(owner, field, "Service", *service)
+        return
+    ports = [(text(entry, "name"), number(entry, "port")) for entry in mappings(manifest, "spec", "ports")]
+    if not any(port in pair for pair in ports):
+        problem = f"Service {'/'.join(service)} has no port {port}; it has {format_ports(ports)}"
+        target, known = object_id("Service", *service), [each for pair in ports for each in pair if each]
+        fix = "use one of these"
+        yield violation(owner, field, problem, fix, target=target, missing=port, candidates=known)
 
-    `port` is a name, a number, or None for any port.
-    """
-    service = view.get("Service", namespace, name)
-    if service is None or port is None:
-        return view.reference_problem("Service", namespace, name)
-    ports = [(text(entry, "name"), number(entry, "port")) for entry in mappings(service, "spec", "ports")]
-    if any(port in pair for pair in ports):
-        return ""
-    summary = format_ports(ports)
-    return f"Service {namespace}/{name} has no port {port}; it has {summary}. Use one of these."
 
-
-def _no_match(view: ClusterView, selector: selectors.Selector, namespace: str) -> str:
-    pods = view.pods_in(namespace)
+def _no_match(view: ClusterView, owner: ObjectId, field: str, selector: selectors.Selector) -> Finding:
+    pods = view.pods_in(owner.namespace)
     apps = sorted({f"{labels.APP}={pod.labels[labels.APP]}" for pod in pods if labels.APP in pod.labels})
     query = selectors.render(selector)
-    return f"no pod in {namespace} matches {query}{suggest(query, apps)}. {selector_advice(view)}"
+    problem = f"no pod in {owner.namespace} matches {query}{suggest(query, apps)}"
+    return violation(owner, field, problem, selector_advice(view), missing=query, candidates=apps)
 
 
 def selector_advice(view: ClusterView) -> str:
-    return f"Correct the selector{view.fleet_advice(', or list the workload under `existing`')}."
+    return f"correct the selector{view.fleet_advice(', or list the workload under `existing`')}"
 
 
 def _may_select_nothing(manifest: Mapping[str, Any]) -> bool:
@@ -188,7 +189,7 @@ def _peer_namespaces(view: ClusterView, policy: ObjectId, peer: Mapping[str, Any
 
 def _undeclared_ports(
     policy: ObjectId, field: str, entry: Mapping[str, Any], receivers: Sequence[PodTemplate]
-) -> Iterator[Problem]:
+) -> Iterator[Finding]:
     if not receivers:
         return
     for port_field, port in entries(entry, "ports[]", field):
@@ -209,8 +210,9 @@ def _undeclared_ports(
             is_declared = all(pod.has_port(str(allowed), protocol) for pod in receivers)
         if not is_declared and not sidecar:
             pod_ports = "; ".join(f"{pod.owner}: {pod.port_list()}" for pod in receivers)
-            message = (
+            problem = (
                 f"the destination pods declare no {protocol} port {allowed}; the declared ports are "
-                f"{pod_ports}. Allow only ports that the pods listen on."
+                f"{pod_ports}"
             )
-            yield policy, f"{port_field}.port", message
+            fix = "allow only ports that the pods listen on"
+            yield violation(policy, f"{port_field}.port", problem, fix, missing=allowed)

@@ -9,11 +9,12 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, number, text, texts
 from charts_py.contract.clouds import KARPENTER_SPOT
+from charts_py.contract.finding import Finding
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.scheduling import allows_label, node_terms, untolerated_taint
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 from charts_py.validation.checks.rules.consensus import is_consensus
 
 NODE_POOL: Final = "NodePool.karpenter.sh"
@@ -21,18 +22,15 @@ _GROUP_MAXIMUM: Final = re.compile(r"--nodes=\d+:(\d+):")
 
 
 @rule("node-autoscalers-fight", RuleSeverity.ERROR)
-def node_autoscalers_fight(view: ClusterView) -> Iterator[Problem]:
+def node_autoscalers_fight(view: ClusterView) -> Iterator[Finding]:
     """No cluster runs both the Cluster Autoscaler and Karpenter, or two Cluster Autoscalers."""
     scalers = [
         pod.owner for pod in view.pods if any(_is_cluster_autoscaler(each.spec) for each in pod.containers)
     ]
     others: list[ObjectId] = [identity for identity, _ in view.of_kinds(NODE_POOL)][:1] + scalers[1:]
     for other in others if scalers else ():
-        message = (
-            f"{scalers[0]} also scales the cluster's nodes, so the two autoscalers would conflict. Remove "
-            "one of them."
-        )
-        yield other, "", message
+        problem = f"{scalers[0]} also scales the cluster's nodes, so the two autoscalers would conflict"
+        yield violation(other, "", problem, "remove one of them")
 
 
 def _is_cluster_autoscaler(container: Mapping[str, Any]) -> bool:
@@ -40,7 +38,7 @@ def _is_cluster_autoscaler(container: Mapping[str, Any]) -> bool:
 
 
 @rule("more-nodes-than-planned", RuleSeverity.ADVICE)
-def more_nodes_than_planned(view: ClusterView) -> Iterator[Problem]:
+def more_nodes_than_planned(view: ClusterView) -> Iterator[Finding]:
     """The node autoscaler cannot add more nodes than the region's quota has agents for."""
     max_nodes = sum(number(pool, "spec", "limits", "nodes") or 0 for _, pool in view.of_kinds(NODE_POOL))
     for _, container in view.containers():
@@ -50,15 +48,13 @@ def more_nodes_than_planned(view: ClusterView) -> Iterator[Problem]:
     for identity, region in view.of_kinds(f"NovaCronRegion.{names.API_GROUP}"):
         planned = number(region, "spec", "agent", "maxNodes")
         if planned is not None and max_nodes > planned:
-            message = (
-                f"the node groups can grow to {max_nodes} nodes, but the region is sized for {planned}. "
-                "Lower their limits, or raise agent.maxNodes."
-            )
-            yield identity, "spec.agent.maxNodes", message
+            problem = f"the node groups can grow to {max_nodes} nodes, but the region is sized for {planned}"
+            fix = "lower their limits, or raise agent.maxNodes"
+            yield violation(identity, "spec.agent.maxNodes", problem, fix)
 
 
 @rule("consensus-on-spot-nodes", RuleSeverity.ERROR)
-def consensus_on_spot_nodes(view: ClusterView) -> Iterator[Problem]:
+def consensus_on_spot_nodes(view: ClusterView) -> Iterator[Finding]:
     """No consensus member can be scheduled on a Karpenter spot node."""
     key, spot = KARPENTER_SPOT.key, KARPENTER_SPOT.value
     for pod in filter(is_consensus, view.pods):
@@ -71,9 +67,9 @@ def consensus_on_spot_nodes(view: ClusterView) -> Iterator[Problem]:
             node = mapping(manifest, "spec", "template", "spec")
             may_be_spot = allows_label(mappings(node, "requirements"), key, spot)
             if may_be_spot and not untolerated_taint(pod.spec, mappings(node, "taints")):
-                message = (
-                    "the pool can provision spot nodes, which can be reclaimed with two minutes' notice, "
-                    f"and {pod.owner} can be scheduled on them. Set provider for the region, or "
-                    "taint these nodes."
+                problem = (
+                    "the pool can provision spot nodes, which can be reclaimed with two minutes' notice, and "
+                    f"{pod.owner} can be scheduled on them"
                 )
-                yield identity, "spec.template.spec.taints", message
+                fix = "set provider for the region, or taint these nodes"
+                yield violation(identity, "spec.template.spec.taints", problem, fix)

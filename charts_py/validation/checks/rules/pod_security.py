@@ -6,17 +6,18 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from charts_py.contract.accessors import text
+from charts_py.contract.finding import Finding
 from charts_py.contract.third_party import minor_number
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pod_security_standards import LEVELS, Level, Violation, violations
 from charts_py.validation.checks.pods import PodTemplate
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 
 ENFORCE: Final = "pod-security.kubernetes.io/enforce"
 VERSION: Final = "pod-security.kubernetes.io/enforce-version"
 
 
-def _problems(view: ClusterView, level: Level) -> Iterator[Problem]:
+def _problems(view: ClusterView, level: Level) -> Iterator[Finding]:
     for pod in view.pods:
         namespace = view.namespace_labels.get(pod.namespace, {})
         if namespace.get(ENFORCE) == level:
@@ -27,7 +28,7 @@ def _problems(view: ClusterView, level: Level) -> Iterator[Problem]:
                     "the pods would be rejected."
                 )
                 parent = pod.field if field.startswith("metadata.") else pod.spec_field
-                yield pod.owner, f"{parent}.{field}" if parent else field, message
+                yield violation(pod.owner, f"{parent}.{field}" if parent else field, message)
 
 
 def _pod_violations(pod: PodTemplate, level: Level, minor: int) -> list[Violation]:
@@ -42,19 +43,19 @@ def enforced_minor(namespace: Mapping[str, str], kubernetes: str) -> int:
 
 
 @rule("pod-security-baseline", RuleSeverity.ERROR, refused=True)
-def pod_security_baseline(view: ClusterView) -> Iterator[Problem]:
+def pod_security_baseline(view: ClusterView) -> Iterator[Finding]:
     """Every pod in a namespace that enforces `baseline` meets the baseline Pod Security Standard."""
     return _problems(view, "baseline")
 
 
 @rule("pod-security-restricted", RuleSeverity.ERROR, refused=True)
-def pod_security_restricted(view: ClusterView) -> Iterator[Problem]:
+def pod_security_restricted(view: ClusterView) -> Iterator[Finding]:
     """Every pod in a namespace that enforces `restricted` meets the restricted Pod Security Standard."""
     return _problems(view, "restricted")
 
 
 @rule("pod-security-level-missing", RuleSeverity.STYLE)
-def pod_security_level_missing(view: ClusterView) -> Iterator[Problem]:
+def pod_security_level_missing(view: ClusterView) -> Iterator[Finding]:
     """Every Namespace in which the manifests run pods sets the Pod Security level that it enforces.
 
     If a namespace runs only pods that are not among the manifests, their owners choose its level.
@@ -62,18 +63,17 @@ def pod_security_level_missing(view: ClusterView) -> Iterator[Problem]:
     occupied = {pod.namespace for pod in view.pods}
     for identity, manifest in view.of_kinds("Namespace"):
         if identity.name in occupied and not text(manifest, "metadata", "labels", ENFORCE):
-            message = (
-                f"the namespace enforces no Pod Security level. Set the label to one of {', '.join(LEVELS)}; "
-                "use restricted if its pods allow it."
-            )
-            yield identity, f"metadata.labels[{ENFORCE}]", message
+            problem = "the namespace enforces no Pod Security level"
+            fix = f"set the label to one of {', '.join(LEVELS)}; use restricted if its pods allow it"
+            yield violation(identity, f"metadata.labels[{ENFORCE}]", problem, fix)
 
 
 @rule("pod-security-level-invalid", RuleSeverity.ERROR, refused=True, per_object=True)
-def pod_security_level_invalid(view: ClusterView) -> Iterator[Problem]:
+def pod_security_level_invalid(view: ClusterView) -> Iterator[Finding]:
     """Every Pod Security level that a Namespace enforces is one that the API server knows."""
     for identity, manifest in view.of_kinds("Namespace"):
         level = text(manifest, "metadata", "labels", ENFORCE)
         if level and level not in LEVELS:
-            message = f"{level!r} is not a valid Pod Security level. Use one of {', '.join(LEVELS)}."
-            yield identity, f"metadata.labels[{ENFORCE}]", message
+            problem = f"{level!r} is not a valid Pod Security level"
+            fix = f"use one of {', '.join(LEVELS)}"
+            yield violation(identity, f"metadata.labels[{ENFORCE}]", problem, fix)

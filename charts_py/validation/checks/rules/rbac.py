@@ -8,17 +8,18 @@ from functools import cache
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, mappings, text, texts, walk
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pods import PodTemplate
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 
 BINDINGS: Final = "RoleBinding.rbac.authorization.k8s.io ClusterRoleBinding.rbac.authorization.k8s.io"
 SERVICE_ACCOUNT_GROUP_PREFIX: Final = "system:serviceaccounts:"
 
 
 @rule("role-subject-missing", RuleSeverity.REFERENCE)
-def role_subject_missing(view: ClusterView) -> Iterator[Problem]:
+def role_subject_missing(view: ClusterView) -> Iterator[Finding]:
     """Every ServiceAccount that a role binding names exists."""
     for identity, field, subject in view.fields(BINDINGS, "subjects[]"):
         name = text(subject, "name")
@@ -119,7 +120,7 @@ def _granted_by(
 
 
 @rule("command-gives-more-rights", RuleSeverity.DEFAULT_ERROR)
-def command_gives_more_rights(view: ClusterView) -> Iterator[Problem]:
+def command_gives_more_rights(view: ClusterView) -> Iterator[Finding]:
     """No user or group can escalate privileges by running commands in a pod.
 
     They could if the pod's ServiceAccount had permissions that they lack.
@@ -137,13 +138,15 @@ def command_gives_more_rights(view: ClusterView) -> Iterator[Problem]:
             access = accesses[position]
             extra = [grant for grant in grants if not access.covers(grant)]
             if extra:
-                message = (
+                problem = (
                     f"ServiceAccount {pod.service_account} may {extra[0][1]}, and {access.subjects} can gain "
-                    "that permission by running commands in these pods. Move the pods to their own "
-                    "namespace, remove the permission, or set automountServiceAccountToken to false if the "
-                    "pods do not need the token."
+                    "that permission by running commands in these pods"
                 )
-                yield pod.owner, f"{pod.spec_field}.serviceAccountName", message
+                fix = (
+                    "move the pods to their own namespace, remove the permission, or set "
+                    "automountServiceAccountToken to false if the pods do not need the token"
+                )
+                yield violation(pod.owner, f"{pod.spec_field}.serviceAccountName", problem, fix)
                 break
 
 

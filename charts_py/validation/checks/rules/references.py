@@ -7,9 +7,10 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract.accessors import string_map, text
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.validation.checks.cluster_view import POD, ClusterView
-from charts_py.validation.checks.rule import Problem, Rule, RuleSeverity, rule
+from charts_py.validation.checks.rule import Rule, RuleSeverity, rule
 from charts_py.validation.checks.rules.backup import BACKUPS
 from charts_py.validation.checks.rules.mesh import WORKLOAD_SELECTOR_PATHS
 from charts_py.validation.checks.rules.rbac import BINDINGS
@@ -52,7 +53,7 @@ def _reference_rule(
     If `name_optional` is true, a structured reference without a name is skipped.
     """
 
-    def check(view: ClusterView) -> Iterator[Problem]:
+    def check(view: ClusterView) -> Iterator[Finding]:
         for kinds, path, target_kind in rows:
             for owner, field, value in view.fields(kinds, path):
                 if value and isinstance(value, str | dict):
@@ -80,7 +81,7 @@ def _resolve_target(
 
 
 @rule("annotation-issuer-missing", RuleSeverity.ADVICE)
-def annotation_issuer_missing(view: ClusterView) -> Iterator[Problem]:
+def annotation_issuer_missing(view: ClusterView) -> Iterator[Finding]:
     """Every issuer that a cert-manager annotation of an Ingress or a Gateway API Gateway names exists."""
     for owner, manifest in view.of_kinds("Ingress.networking.k8s.io Gateway.gateway.networking.k8s.io"):
         annotations = string_map(manifest, "metadata", "annotations")

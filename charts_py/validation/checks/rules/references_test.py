@@ -41,7 +41,7 @@ def test_issuer_annotation_resolves_by_kind_group_and_namespace(group, kind, key
     owner = manifest(group, kind, name="web", namespace="shop", annotations=annotations)
     view = ClusterView([(ObjectId.of(each), each) for each in (*ISSUERS, owner)])
 
-    messages = [message for _, _, message in annotation_issuer_missing.check(view)]
+    messages = [each.message for each in annotation_issuer_missing.check(view)]
 
     assert len(messages) == (1 if available else 0)
     assert all(f"(available: {available})" in message for message in messages)
@@ -63,7 +63,7 @@ def test_issuer_of_a_certificate_resolves_by_kind_group_and_namespace(reference,
     view = ClusterView([(ObjectId.of(each), each) for each in (*ISSUERS, owner)])
     (issuer_missing,) = (rule for rule in RULES if rule.id == "issuer-missing")
 
-    messages = [message for _, _, message in issuer_missing.check(view)]
+    messages = [each.message for each in issuer_missing.check(view)]
 
     assert len(messages) == (1 if available else 0)
     assert all(f"(available: {available})" in message for message in messages)

@@ -7,14 +7,15 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from charts_py.contract.accessors import text, walk
+from charts_py.contract.finding import Finding
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule, suggest
+from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
 
 ROUTING: Final = "spec.strategy.canary.trafficRouting.istio.virtualService"
 
 
 @rule("rollout-route-missing", RuleSeverity.REFERENCE)
-def rollout_route_missing(view: ClusterView) -> Iterator[Problem]:
+def rollout_route_missing(view: ClusterView) -> Iterator[Finding]:
     """Every route whose weights a Rollout sets exists in the Rollout's VirtualService."""
     for identity, field, routing in view.fields("Rollout.argoproj.io", ROUTING):
         name = text(routing, "name")
@@ -22,14 +23,14 @@ def rollout_route_missing(view: ClusterView) -> Iterator[Problem]:
         defined = [text(route) for _, route in walk(routes, "spec.http[].name")]
         for route_field, route in walk(routing, "routes[]", field) if routes else ():
             if isinstance(route, str) and route not in defined:
-                message = (
-                    f"the VirtualService has no route {route!r}{suggest(route, defined)}. Correct the name."
+                problem = f"the VirtualService has no route {route!r}{suggest(route, defined)}"
+                yield violation(
+                    identity, route_field, problem, "correct the name", missing=route, candidates=defined
                 )
-                yield identity, route_field, message
 
 
 @rule("analysis-prometheus-missing", RuleSeverity.REFERENCE)
-def analysis_prometheus_missing(view: ClusterView) -> Iterator[Problem]:
+def analysis_prometheus_missing(view: ClusterView) -> Iterator[Finding]:
     """Every Service that an AnalysisTemplate queries for metrics exists."""
     path = "spec.metrics[].provider.prometheus.address"
     for identity, field, address in view.fields("AnalysisTemplate.argoproj.io", path):

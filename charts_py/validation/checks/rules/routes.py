@@ -6,9 +6,10 @@ from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract.accessors import text
+from charts_py.contract.finding import Finding
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
-from charts_py.validation.checks.rules.network import service_port_problem
+from charts_py.validation.checks.rule import RuleSeverity, rule
+from charts_py.validation.checks.rules.network import check_service_port
 
 _GATEWAY_ROUTES: Final = " ".join(
     f"{protocol}Route.gateway.networking.k8s.io" for protocol in ("HTTP", "GRPC", "TCP", "TLS", "UDP")
@@ -24,7 +25,7 @@ _BACKENDS: Final = {
 
 
 @rule("route-backend-missing", RuleSeverity.ADVICE)
-def route_backend_missing(view: ClusterView) -> Iterator[Problem]:
+def route_backend_missing(view: ClusterView) -> Iterator[Finding]:
     """Every Gateway API route and Traefik IngressRoute points to an existing Service port."""
     for kinds, path in _BACKENDS.items():
         for route, field, backend in view.fields(kinds, path):
@@ -36,7 +37,5 @@ def route_backend_missing(view: ClusterView) -> Iterator[Problem]:
 
             namespace = text(backend, "namespace") or route.namespace
             is_alias = text(view.get("Service", namespace, name), "spec", "type") == "ExternalName"
-            if message := service_port_problem(
-                view, namespace, name, None if is_alias else backend.get("port")
-            ):
-                yield route, field, message
+            port = None if is_alias else backend.get("port")
+            yield from check_service_port(view, route, field, (namespace, name), port)

@@ -7,6 +7,7 @@ from typing import Final
 
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import mapping, mappings, text, value_at, walk
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.third_party import minor_number
 from charts_py.contract.workload_kinds import (
@@ -20,7 +21,7 @@ from charts_py.contract.workload_kinds import (
     template_owner,
 )
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 
 HORIZONTAL: Final = " ".join(AUTOSCALER_KINDS)
 AUTOSCALERS: Final = f"{HORIZONTAL} {VPA}"
@@ -37,7 +38,7 @@ def scaled_template(view: ClusterView, autoscaler: ObjectId, manifest: Manifest)
 
 
 @rule("scale-target-missing", RuleSeverity.REFERENCE)
-def scale_target_missing(view: ClusterView) -> Iterator[Problem]:
+def scale_target_missing(view: ClusterView) -> Iterator[Finding]:
     """Every autoscaler targets a workload that exists in its namespace."""
     for identity, manifest in view.of_kinds(AUTOSCALERS):
         if any(text(metric, "type") == "Pods" for metric in mappings(manifest, "spec", "metrics")):
@@ -49,15 +50,15 @@ def scale_target_missing(view: ClusterView) -> Iterator[Problem]:
 
 
 @rule("scale-container-missing", RuleSeverity.REFERENCE)
-def scale_container_missing(view: ClusterView) -> Iterator[Problem]:
+def scale_container_missing(view: ClusterView) -> Iterator[Finding]:
     """Every container that an autoscaler names is one of its target's containers."""
     for identity, manifest in view.of_kinds(AUTOSCALERS):
         pod = view.template_of(scaled_template(view, identity, manifest))
         if pod is None:
             continue
         for field, name in walk(manifest, _CONTAINER_NAME_PATHS):
-            if text(name) not in ("", "*") and (message := pod.container_problem(name)):
-                yield identity, field, message
+            if text(name) not in ("", "*"):
+                yield from pod.check_container(identity, field, name)
 
 
 _CONTAINER_NAME_PATHS: Final = (
@@ -68,7 +69,7 @@ ACTIVE_VPA_MODES: Final = frozenset(["Auto", "Recreate", "Initial", "InPlaceOrRe
 
 
 @rule("replicas-owned-elsewhere", RuleSeverity.STYLE)
-def replicas_owned_elsewhere(view: ClusterView) -> Iterator[Problem]:
+def replicas_owned_elsewhere(view: ClusterView) -> Iterator[Finding]:
     """No workload sets spec.replicas if an autoscaler or the operator manages its replica count."""
     owners: dict[ObjectId, str] = {}
     for autoscaler, manifest in view.of_kinds(HORIZONTAL):
@@ -78,16 +79,18 @@ def replicas_owned_elsewhere(view: ClusterView) -> Iterator[Problem]:
         if identity.kind == "StatefulSet" and identity.name == names.CONSENSUS:
             owners[identity] = "the operator, from dwcp.acp.nodes"
         if identity in owners and value_at(manifest, "spec", "replicas") is not None:
-            message = (
-                f"the replica count is set by {owners[identity]}, and Argo CD would reset it on every "
-                "sync. Remove the field. If the workload already runs, that alone scales it to one pod: "
-                'first follow "Replace replicas with an autoscaler" in the Argo CD guide.'
+            problem = (
+                f"the replica count is set by {owners[identity]}, and Argo CD would reset it on every sync"
             )
-            yield identity, "spec.replicas", message
+            fix = (
+                "remove the field. If the workload already runs, that alone scales it to one pod: first "
+                'follow "Replace replicas with an autoscaler" in the Argo CD guide'
+            )
+            yield violation(identity, "spec.replicas", problem, fix)
 
 
 @rule("scale-target-shared", RuleSeverity.STYLE)
-def scale_target_shared(view: ClusterView) -> Iterator[Problem]:
+def scale_target_shared(view: ClusterView) -> Iterator[Finding]:
     """No workload has two horizontal autoscalers, or two VPAs."""
     for kinds in (HORIZONTAL, VPA):
         first: dict[ObjectId, ObjectId] = {}
@@ -95,30 +98,27 @@ def scale_target_shared(view: ClusterView) -> Iterator[Problem]:
             target = scale_target(identity, manifest)
             other = first.setdefault(target, identity)
             if other != identity:
-                message = (
-                    f"{target} is already scaled by {other}, so the two autoscalers would conflict. Remove "
-                    "one of them."
-                )
-                yield identity, target_field(identity), message
+                problem = f"{target} is already scaled by {other}, so the two autoscalers would conflict"
+                yield violation(identity, target_field(identity), problem, "remove one of them")
 
 
 @rule("vpa-beside-hpa", RuleSeverity.STYLE)
-def vpa_beside_hpa(view: ClusterView) -> Iterator[Problem]:
+def vpa_beside_hpa(view: ClusterView) -> Iterator[Finding]:
     """No VPA changes the resource requests of a workload that an HPA or a ScaledObject scales."""
     scaled = {scale_target(identity, manifest): identity for identity, manifest in view.of_kinds(HORIZONTAL)}
     for identity, manifest in view.of_kinds(VPA):
         mode = text(manifest, "spec", "updatePolicy", "updateMode") or "Auto"
         target = scale_target(identity, manifest)
         if target in scaled and mode in ACTIVE_VPA_MODES:
-            message = (
-                f'mode "{mode}" changes the resource requests that {scaled[target]} uses to scale '
-                f'{target}. Use "Off", which only makes recommendations.'
+            problem = (
+                f'mode "{mode}" changes the resource requests that {scaled[target]} uses to scale {target}'
             )
-            yield identity, "spec.updatePolicy.updateMode", message
+            fix = 'use "Off", which only makes recommendations'
+            yield violation(identity, "spec.updatePolicy.updateMode", problem, fix)
 
 
 @rule("workload-selectors-overlap", RuleSeverity.STYLE)
-def workload_selectors_overlap(view: ClusterView) -> Iterator[Problem]:
+def workload_selectors_overlap(view: ClusterView) -> Iterator[Finding]:
     """No workload's selector matches the pods of another workload, as their controllers could conflict."""
     for identity, manifest in view.of_kinds(" ".join(LONG_RUNNING)):
         selector = mapping(manifest, "spec", "selector")
@@ -126,16 +126,16 @@ def workload_selectors_overlap(view: ClusterView) -> Iterator[Problem]:
             continue
         for pod in view.matching_pods(selector, [identity.namespace]):
             if pod.owner not in (identity, template_owner(identity, manifest)):
-                message = (
-                    f"{selectors.render(selector)} also selects the pods of {pod.owner}. Give each workload "
-                    "a unique label value. A selector is immutable, so an existing workload must be "
-                    "replaced."
+                problem = f"{selectors.render(selector)} also selects the pods of {pod.owner}"
+                fix = (
+                    "give each workload a unique label value. A selector is immutable, so an existing "
+                    "workload must be replaced"
                 )
-                yield identity, "spec.selector", message
+                yield violation(identity, "spec.selector", problem, fix)
 
 
 @rule("pdb-overlap", RuleSeverity.STYLE)
-def pdb_overlap(view: ClusterView) -> Iterator[Problem]:
+def pdb_overlap(view: ClusterView) -> Iterator[Finding]:
     """No pod is selected by two PodDisruptionBudgets, because the eviction API never evicts such a pod."""
     budgets: dict[ObjectId, list[ObjectId]] = {}
     for identity, manifest in view.of_kinds("PodDisruptionBudget.policy"):
@@ -144,25 +144,23 @@ def pdb_overlap(view: ClusterView) -> Iterator[Problem]:
     for pod in view.pods:
         owners = list(dict.fromkeys(budgets.get(pod.owner, ())))
         for identity in owners[1:]:
-            message = (
-                f"the pods of {pod.owner} are also covered by {owners[0]}. A pod with two budgets cannot "
-                "be evicted, which blocks node drains. Remove one budget."
+            problem = (
+                f"the pods of {pod.owner} are also covered by {owners[0]}. A pod with two budgets cannot be "
+                "evicted, which blocks node drains"
             )
-            yield identity, "spec.selector", message
+            yield violation(identity, "spec.selector", problem, "remove one budget")
 
 
 @rule("hpa-bounds-invalid", RuleSeverity.ERROR, refused=True)
-def hpa_bounds_invalid(view: ClusterView) -> Iterator[Problem]:
+def hpa_bounds_invalid(view: ClusterView) -> Iterator[Finding]:
     """Every HPA has 1 <= minReplicas <= maxReplicas, unless it can scale to zero."""
     for identity, manifest in view.of_kinds(HPA):
         low, high = value_at(manifest, "spec", "minReplicas"), value_at(manifest, "spec", "maxReplicas")
         low = 1 if low is None or (low == 0 and _can_scale_to_zero(view, manifest)) else low
         if isinstance(low, int) and isinstance(high, int) and not 1 <= low <= high:
-            message = (
-                f"minReplicas {low} and maxReplicas {high} are not a valid range. minReplicas must be at "
-                "least 1 and at most maxReplicas."
-            )
-            yield identity, "spec.minReplicas", message
+            problem = f"minReplicas {low} and maxReplicas {high} are not a valid range"
+            fix = "set minReplicas to at least 1 and at most maxReplicas"
+            yield violation(identity, "spec.minReplicas", problem, fix)
 
 
 def _can_scale_to_zero(view: ClusterView, autoscaler: Manifest) -> bool:
@@ -176,7 +174,7 @@ API_BOUNDS: Final = range(3, 101)
 
 
 @rule("api-replicas-out-of-range", RuleSeverity.STYLE)
-def api_replicas_out_of_range(view: ClusterView) -> Iterator[Problem]:
+def api_replicas_out_of_range(view: ClusterView) -> Iterator[Finding]:
     """Project policy: the API runs 3 to 100 pods.
 
     It may run 1 to 100 if it has no public host or the region has a single consensus voter.
@@ -198,8 +196,5 @@ def api_replicas_out_of_range(view: ClusterView) -> Iterator[Problem]:
                 if value < minimum
                 else "the rest of the region is not sized for more API pods"
             )
-            message = (
-                f"{value} is outside the range {minimum} to {API_BOUNDS.stop - 1}: {reason}. Set "
-                f"api.{field} to a value in that range."
-            )
-            yield identity, f"spec.{field}", message
+            problem = f"{value} is outside the range {minimum} to {API_BOUNDS.stop - 1}: {reason}"
+            yield violation(identity, f"spec.{field}", problem, f"set api.{field} to a value in that range")

@@ -14,10 +14,11 @@ from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mappings, number, texts
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.resources.mesh.routes import sidecar_routes_name
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 from charts_py.validation.checks.rules.mesh import CLUSTER_DOMAIN, MESH, VIRTUAL_SERVICE
 
 _BUILT_IN: Final = frozenset(
@@ -40,7 +41,7 @@ class _SidecarRoutes:
 
 
 @rule("virtual-service-host-shared", RuleSeverity.ADVICE)
-def virtual_service_host_shared(view: ClusterView) -> Iterator[Problem]:
+def virtual_service_host_shared(view: ClusterView) -> Iterator[Finding]:
     """No two VirtualServices for sidecars route the same host and HTTP port with the same precedence."""
     by_host: dict[str, list[_SidecarRoutes]] = {}
     # NovaCron's VirtualServices come first, so that the finding is about the user's.
@@ -55,7 +56,7 @@ def virtual_service_host_shared(view: ClusterView) -> Iterator[Problem]:
             host = f"{name}.{identity.namespace}.{CLUSTER_DOMAIN}" if is_short else name
             earlier = by_host.setdefault(host.lower(), [])
             if rival := next(filter(routes.competes_with, earlier), None):
-                yield identity, f"spec.hosts[{position}]", _message(host, routes, rival.owner)
+                yield violation(identity, f"spec.hosts[{position}]", _message(host, routes, rival.owner))
             earlier.append(routes)
 
 

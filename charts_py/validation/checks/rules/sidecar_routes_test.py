@@ -33,9 +33,9 @@ def problems(*objects):
     ],
 )
 def test_users_virtual_service_for_a_novacron_service_is_reported(mine, rival):
-    ((owner, _, message),) = problems(mine)
-    assert owner.name == "mine"
-    assert f"change {rival} with a patch" in message
+    (finding,) = problems(mine)
+    assert finding.object.name == "mine"
+    assert f"change {rival} with a patch" in finding.message
 
 
 @pytest.mark.parametrize(

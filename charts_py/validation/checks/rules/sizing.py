@@ -7,13 +7,14 @@ from typing import NamedTuple
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, number, text, walk
+from charts_py.contract.finding import Finding
 from charts_py.contract.processes.agent_memory import required_memory
 from charts_py.contract.processes.consensus_memory import MIN_MEMORY_BYTES, MIN_VOLUME_BYTES
 from charts_py.contract.schema.quantity import Quantity, parse_quantity
 from charts_py.validation.agent_config import agent_settings
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pods import PodTemplate
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 from charts_py.validation.checks.rules.consensus import is_consensus
 
 
@@ -24,7 +25,7 @@ class _Size(NamedTuple):
 
 
 @rule("consensus-member-too-small", RuleSeverity.ADVICE)
-def consensus_member_too_small(view: ClusterView) -> Iterator[Problem]:
+def consensus_member_too_small(view: ClusterView) -> Iterator[Finding]:
     """Every etcd member has enough memory and disk space for the largest values of the consensus API."""
     min_memory, min_volume = (
         Quantity(nano=count * 10**9, binary=True) for count in (MIN_MEMORY_BYTES, MIN_VOLUME_BYTES)
@@ -32,21 +33,19 @@ def consensus_member_too_small(view: ClusterView) -> Iterator[Problem]:
     for pod in filter(is_consensus, view.pods):
         memory, volume = _memory_limit(pod), _data_volume(view, pod)
         if memory is not None and memory.nano < min_memory.nano:
-            message = (
+            problem = (
                 f"a consensus member limited to {memory.text} of memory can be OOM-killed by about a hundred "
-                f"large values. Raise the limit to {min_memory}."
+                "large values"
             )
-            yield pod.owner, memory.field, message
+            yield violation(pod.owner, memory.field, problem, f"raise the limit to {min_memory}")
         if volume is not None and volume.nano < min_volume.nano:
-            message = (
-                f"a consensus volume of {volume.text} has no space for snapshots. Raise it to {min_volume}. "
-                "Existing volumes are expanded if their StorageClass allows it."
-            )
-            yield pod.owner, volume.field, message
+            problem = f"a consensus volume of {volume.text} has no space for snapshots"
+            fix = f"raise it to {min_volume}. Existing volumes are expanded if their StorageClass allows it"
+            yield violation(pod.owner, volume.field, problem, fix)
 
 
 @rule("agent-memory-too-low", RuleSeverity.ADVICE)
-def agent_memory_too_low(view: ClusterView) -> Iterator[Problem]:
+def agent_memory_too_low(view: ClusterView) -> Iterator[Finding]:
     """The memory limits of the node agents and the replica store cover their streams and their data."""
     for pod in view.pods:
         if pod.namespace != names.NAMESPACE or pod.owner.name not in (names.DWCP, names.DWCP_STORE):
@@ -56,11 +55,11 @@ def agent_memory_too_low(view: ClusterView) -> Iterator[Problem]:
             continue
         required = required_memory(max_streams=streams, volume=volume.text)
         if memory.nano < required.nano:
-            message = (
+            problem = (
                 f"an agent with {streams} streams and {volume.text} of data can use up to {required} of "
-                f"memory, but its limit is {memory.text}. Raise the limit."
+                f"memory, but its limit is {memory.text}"
             )
-            yield pod.owner, memory.field, message
+            yield violation(pod.owner, memory.field, problem, "raise the limit")
 
 
 def _size(field: str, value: object) -> _Size | None:

@@ -8,13 +8,13 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from charts_py.contract.accessors import entries, text, value_at
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME
 from charts_py.contract.schema.setting import matches
 from charts_py.resources.patch import ATOMIC_LISTS, MERGE_KEYS, SECONDARY_KEYS
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
-from charts_py.validation.schemas.list_keys import REPEATED_ENTRY
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 
 _MAX_NAME_LENGTH: Final = 253
 _DNS_LABEL_KINDS: Final = frozenset([("", "Namespace"), ("", "Service")])
@@ -36,19 +36,18 @@ _UNRESTRICTED_NAME_KINDS: Final = frozenset(
 
 
 @rule("duplicate-object", RuleSeverity.ERROR)
-def duplicate_object(view: ClusterView) -> Iterator[Problem]:
+def duplicate_object(view: ClusterView) -> Iterator[Finding]:
     """No two objects of a cluster have the same group, kind, namespace and name."""
     for identity, count in Counter(identity for identity, _ in view.objects).items():
         if count > 1:
-            message = (
-                f"{count} objects have the same kind, namespace and name, so they would overwrite each "
-                "other. Rename or remove all but one."
+            problem = (
+                f"{count} objects have the same kind, namespace and name, so they would overwrite each other"
             )
-            yield identity, "metadata.name", message
+            yield violation(identity, "metadata.name", problem, "rename or remove all but one")
 
 
 @rule("object-name-invalid", RuleSeverity.ERROR, refused=True, per_object=True)
-def object_name_invalid(view: ClusterView) -> Iterator[Problem]:
+def object_name_invalid(view: ClusterView) -> Iterator[Finding]:
     """Every object has a name that the API server accepts for its kind."""
     for identity, _ in view.objects:
         kind = (identity.group, identity.kind)
@@ -58,11 +57,9 @@ def object_name_invalid(view: ClusterView) -> Iterator[Problem]:
         if kind in _DNS_LABEL_KINDS:
             allowed, pattern = "63 lower-case letters, digits and `-`", DNS_LABEL
         if len(identity.name) > _MAX_NAME_LENGTH or not matches(pattern, identity.name):
-            message = (
-                f"the API server rejects this name. Use up to {allowed}, and start and end with a letter "
-                "or digit."
-            )
-            yield identity, "metadata.name", message
+            problem = "the API server rejects this name"
+            fix = f"use up to {allowed}, and start and end with a letter or digit"
+            yield violation(identity, "metadata.name", problem, fix)
 
 
 LENIENT_LIST: Final = re.compile(r".*\.(env|imagePullSecrets|hostAliases|(?<=\]\.)ports)\[\d+\]")
@@ -73,14 +70,14 @@ _MERGE_KEY_GROUPS: Final = frozenset(["", "apps", "autoscaling", "batch", "polic
 
 
 @rule("list-entry-repeated", RuleSeverity.ERROR, refused=True, per_object=True)
-def list_entry_repeated(view: ClusterView) -> Iterator[Problem]:
+def list_entry_repeated(view: ClusterView) -> Iterator[Finding]:
     """No list that is merged by key, such as env, volumes or ports, has two entries with the same key."""
     for identity, manifest in view.objects:
         if identity.group in _MERGE_KEY_GROUPS or identity.group.endswith(".k8s.io"):
             for field, key_text in _duplicate_entries(manifest.get("spec"), identity.kind, "spec"):
                 refuser = "server-side apply" if LENIENT_LIST.fullmatch(field) else "the API server"
-                message = f"{REPEATED_ENTRY}{key_text}, and {refuser} rejects duplicates. Remove one of them."
-                yield identity, field, message
+                problem = f"the list already has an entry with {key_text}, and {refuser} rejects duplicates"
+                yield violation(identity, field, problem, "remove one of them")
 
 
 def _duplicate_entries(value: Any, kind: str, path: str) -> Iterator[tuple[str, str]]:
@@ -114,7 +111,7 @@ def _describe_merge_key(entry: Any, field: str) -> str:
 
 
 @rule("name-repeated", RuleSeverity.ERROR, refused=True, per_object=True)
-def name_repeated(view: ClusterView) -> Iterator[Problem]:
+def name_repeated(view: ClusterView) -> Iterator[Finding]:
     """The containers of a pod, and the ports of a container or Service, have unique names."""
     for pod in view.pods:
         names = [(f"{container.field}.name", container.name) for container in pod.containers]
@@ -126,8 +123,8 @@ def name_repeated(view: ClusterView) -> Iterator[Problem]:
         yield from _duplicate_names(identity, "port", names)
         for field, name in names if len(names) > 1 else ():
             if not name:
-                message = "every port of a Service with several ports needs a name. Name this port."
-                yield identity, field, message
+                problem = "every port of a Service with several ports needs a name"
+                yield violation(identity, field, problem, "name this port")
 
 
 def _port_names(spec: object, field: str) -> list[tuple[str, str]]:
@@ -136,9 +133,9 @@ def _port_names(spec: object, field: str) -> list[tuple[str, str]]:
     ]
 
 
-def _duplicate_names(owner: ObjectId, noun: str, names: Sequence[tuple[str, str]]) -> Iterator[Problem]:
+def _duplicate_names(owner: ObjectId, noun: str, names: Sequence[tuple[str, str]]) -> Iterator[Finding]:
     seen: set[str] = set()
     for field, name in names:
         if name and name in seen:
-            yield owner, field, f"another {noun} is also named {name}. Use unique names."
+            yield violation(owner, field, f"another {noun} is also named {name}", "use unique names")
         seen.add(name)

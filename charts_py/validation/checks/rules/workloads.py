@@ -8,15 +8,16 @@ from typing import Final
 from charts_py.contract import labels, selectors
 from charts_py.contract.access.ports import CONTAINER_PORTS
 from charts_py.contract.accessors import mapping, text, texts, value_at, walk
+from charts_py.contract.finding import Finding
 from charts_py.contract.workload_kinds import ROLLED_OUT
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.pods import CONTAINERS
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule, suggest
+from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
 from charts_py.validation.checks.rules.network import service_selector
 
 
 @rule("service-account-missing", RuleSeverity.ERROR)
-def service_account_missing(view: ClusterView) -> Iterator[Problem]:
+def service_account_missing(view: ClusterView) -> Iterator[Finding]:
     """Every pod runs as a ServiceAccount that exists in its namespace."""
     for pod in view.pods:
         field = f"{pod.spec_field}.serviceAccountName"
@@ -26,7 +27,7 @@ def service_account_missing(view: ClusterView) -> Iterator[Problem]:
 
 
 @rule("volume-missing", RuleSeverity.ERROR, refused=True, per_object=True)
-def volume_missing(view: ClusterView) -> Iterator[Problem]:
+def volume_missing(view: ClusterView) -> Iterator[Finding]:
     """Every volume mount names a volume of the pod or a volumeClaimTemplate of its StatefulSet."""
     for pod in view.pods:
         volumes = [text(name) for _, name in walk(pod.spec, "volumes[].name")]
@@ -35,11 +36,9 @@ def volume_missing(view: ClusterView) -> Iterator[Problem]:
             volumes += [text(name) for _, name in pvc_templates]
         for field, name in walk(pod.spec, f"{CONTAINERS}.volumeMounts|volumeDevices[].name", pod.spec_field):
             if text(name) not in volumes:
-                message = (
-                    f"the pod has no volume {text(name)!r}{suggest(text(name), volumes)}. Add the volume or "
-                    "correct the name."
-                )
-                yield pod.owner, field, message
+                problem = f"the pod has no volume {text(name)!r}{suggest(text(name), volumes)}"
+                fix = "add the volume or correct the name"
+                yield violation(pod.owner, field, problem, fix, missing=text(name), candidates=volumes)
 
 
 _ACTION: Final = "httpGet|tcpSocket|grpc.port"
@@ -47,37 +46,36 @@ HANDLERS: Final = f"livenessProbe|readinessProbe|startupProbe.{_ACTION} lifecycl
 
 
 @rule("probe-port-missing", RuleSeverity.STYLE, per_object=True)
-def probe_port_missing(view: ClusterView) -> Iterator[Problem]:
+def probe_port_missing(view: ClusterView) -> Iterator[Finding]:
     """Every probe and lifecycle handler uses a port that its container declares."""
     for pod, container in view.containers():
         for field, port in walk(container.spec, HANDLERS, container.field):
             if port is None or any(port in declared[:2] for declared in container.ports):
                 continue
             ports = ", ".join(f"{n} ({number})" for n, number, _ in container.ports) or "none"
-            message = (
-                f"container {container.name} declares no port {port}; it declares {ports}. Use one of these "
-                "or declare the port."
-            )
-            yield pod.owner, field, message
+            problem = f"container {container.name} declares no port {port}; it declares {ports}"
+            fix = "use one of these or declare the port"
+            yield violation(pod.owner, field, problem, fix, missing=port)
 
 
 @rule("workload-selector-mismatch", RuleSeverity.ERROR, refused=True, per_object=True)
-def workload_selector_mismatch(view: ClusterView) -> Iterator[Problem]:
+def workload_selector_mismatch(view: ClusterView) -> Iterator[Finding]:
     """Every workload's selector matches the labels of its own pod template."""
     for identity, manifest in view.of_kinds(" ".join(ROLLED_OUT)):
         selector = mapping(manifest, "spec", "selector")
         pod = view.template_of(identity)
         if pod is not None and (selectors.is_empty(selector) or not selectors.matches(selector, pod.labels)):
-            message = (
+            problem = (
                 f"the selector is {selectors.render(selector)}, but the template's labels are "
-                f"{selectors.render(selectors.from_labels(pod.labels))}, so the API server rejects the "
-                "object. Add every label of the selector to the template."
+                f"{selectors.render(selectors.from_labels(pod.labels))}, so the API server rejects the object"
             )
-            yield identity, "spec.selector", message
+            fix = "add every label of the selector to the template"
+            rejected = selectors.render(selector), *pod.labels.values()
+            yield violation(identity, "spec.selector", problem, fix, rejected=rejected)
 
 
 @rule("affinity-selects-nothing", RuleSeverity.REFERENCE)
-def affinity_selects_nothing(view: ClusterView) -> Iterator[Problem]:
+def affinity_selects_nothing(view: ClusterView) -> Iterator[Finding]:
     """Every pod affinity or anti-affinity term matches existing pods."""
     for pod in view.pods:
         for field, term in walk(pod.spec, AFFINITIES, pod.spec_field):
@@ -87,11 +85,9 @@ def affinity_selects_nothing(view: ClusterView) -> Iterator[Problem]:
             else:
                 namespaces = texts(term, "namespaces") or [pod.namespace]
             if not view.selects(selector, namespaces):
-                message = (
-                    f"no pod in {', '.join(namespaces)} matches {selectors.render(selector)}. Correct the "
-                    "selector, or remove the affinity term."
-                )
-                yield pod.owner, f"{field}.labelSelector", message
+                problem = f"no pod in {', '.join(namespaces)} matches {selectors.render(selector)}"
+                fix = "correct the selector, or remove the affinity term"
+                yield violation(pod.owner, f"{field}.labelSelector", problem, fix)
 
 
 _REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution[]"
@@ -101,22 +97,23 @@ AFFINITIES: Final = f"{_AFFINITY_TYPES}.{_REQUIRED} {_AFFINITY_TYPES}.{_PREFERRE
 
 
 @rule("topology-spread-selects-nothing", RuleSeverity.REFERENCE, per_object=True)
-def topology_spread_selects_nothing(view: ClusterView) -> Iterator[Problem]:
+def topology_spread_selects_nothing(view: ClusterView) -> Iterator[Finding]:
     """Every topology spread constraint selects the pods of its own template."""
     for pod in view.pods:
         path = "topologySpreadConstraints[].labelSelector"
         for field, value in walk(pod.spec, path, pod.spec_field):
             selector = mapping(value)
             if selectors.is_empty(selector) or not selectors.matches(selector, pod.labels):
-                message = (
-                    f"the selector {selectors.render(selector)} does not match this workload's pods, so "
-                    "they are not spread. Select the template's own labels."
+                problem = (
+                    f"the selector {selectors.render(selector)} does not match this workload's pods, so they "
+                    "are not spread"
                 )
-                yield pod.owner, field, message
+                fix = "select the template's own labels"
+                yield violation(pod.owner, field, problem, fix, missing=selectors.render(selector))
 
 
 @rule("stateful-set-service-missing", RuleSeverity.REFERENCE)
-def stateful_set_service_missing(view: ClusterView) -> Iterator[Problem]:
+def stateful_set_service_missing(view: ClusterView) -> Iterator[Finding]:
     """Every StatefulSet's serviceName is a headless Service in its namespace that selects its pods."""
     for identity, manifest in view.of_kinds("StatefulSet.apps"):
         name = text(manifest, "spec", "serviceName")
@@ -126,8 +123,9 @@ def stateful_set_service_missing(view: ClusterView) -> Iterator[Problem]:
         service = view.by_id.get(service_id)
         pod = view.template_of(identity)
         if service is None:
-            message = view.missing_message(service_id)
-        elif value_at(service, "spec", "clusterIP") != "None":
+            yield view.missing_object(identity, "spec.serviceName", service_id)
+            continue
+        if value_at(service, "spec", "clusterIP") != "None":
             message = (
                 f"Service {name} is not headless, so the pods get no DNS names. "
                 "Recreate the Service with clusterIP None, because that field is immutable."
@@ -136,11 +134,11 @@ def stateful_set_service_missing(view: ClusterView) -> Iterator[Problem]:
             message = f"Service {name} does not select the StatefulSet's pods, so they get no DNS names."
         else:
             continue
-        yield identity, "spec.serviceName", message
+        yield violation(identity, "spec.serviceName", message)
 
 
 @rule("runtime-port-unknown", RuleSeverity.STYLE, per_object=True)
-def runtime_port_unknown(view: ClusterView) -> Iterator[Problem]:
+def runtime_port_unknown(view: ClusterView) -> Iterator[Finding]:
     """Project policy: NovaCron's workloads declare only the ports in NovaCron's port table.
 
     The name, number and protocol must match.
@@ -154,23 +152,21 @@ def runtime_port_unknown(view: ClusterView) -> Iterator[Problem]:
             for index, (name, number, protocol) in enumerate(container.ports):
                 if (name, number, protocol) not in allowed_ports:
                     allowed = ", ".join(f"{port.name} {port.number}/{port.protocol}" for port in table)
-                    message = (
-                        f"{name} {number}/{protocol} is not a port of {pod.labels[labels.APP]}. Its ports "
-                        f"are {allowed}, as defined in charts_py/contract/access/ports.py."
-                    )
-                    yield pod.owner, f"{container.field}.ports[{index}]", message
+                    problem = f"{name} {number}/{protocol} is not a port of {pod.labels[labels.APP]}"
+                    fix = f"use one of {allowed}, as defined in charts_py/contract/access/ports.py"
+                    yield violation(pod.owner, f"{container.field}.ports[{index}]", problem, fix)
 
 
 @rule("runtime-port-missing", RuleSeverity.STYLE, per_object=True)
-def runtime_port_missing(view: ClusterView) -> Iterator[Problem]:
+def runtime_port_missing(view: ClusterView) -> Iterator[Finding]:
     """Project policy: every NovaCron workload declares all of its ports from NovaCron's port table."""
     for pod in view.pods:
         if not pod.long_running:
             continue
         for port in CONTAINER_PORTS.get(pod.labels.get(labels.APP, ""), ()):
             if (port.name, port.number, port.protocol) not in pod.ports:
-                message = (
+                problem = (
                     f"no container declares {port.name} {port.number}/{port.protocol}, which other "
-                    "components connect to. Declare the port."
+                    "components connect to"
                 )
-                yield pod.owner, f"{pod.spec_field}.containers", message
+                yield violation(pod.owner, f"{pod.spec_field}.containers", problem, "declare the port")
