@@ -294,7 +294,7 @@ def api_tokens_follow_an_empty_entry(review: ObjectReview) -> Iterator[Finding]:
             RiskRule.ACCESS_CONTROL_WEAKENED,
             "the last API token stays valid if you remove it from the secret store, or delete its entry",
             "to revoke the last token, replace it with a new one",
-            reduced_severity=Severity.WARNING,
+            severity=Severity.WARNING,
         )
 
 

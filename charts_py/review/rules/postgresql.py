@@ -58,7 +58,7 @@ def postgresql_durability_changed(review: ObjectReview) -> Iterator[Finding]:
             RiskRule.COMMIT_DURABILITY_CHANGED,
             f"writes wait unless {pluralize(new, 'replica')} can confirm them",
             "make sure that all instances are ready before you merge",
-            reduced_severity=Severity.WARNING,
+            severity=Severity.WARNING,
         )
 
 
