@@ -19,9 +19,10 @@ from charts_py.argocd_repository.step6_accounting.evidence import collect_eviden
 from charts_py.argocd_repository.step6_accounting.file_report import build_report
 from charts_py.argocd_repository.step6_accounting.file_states import decide
 from charts_py.argocd_repository.unused_inputs import with_unused_inputs
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError
 from charts_py.renderers.cache import Cache
 from charts_py.review.model import Report
 
@@ -93,21 +94,21 @@ def _require_manifests(revisions: Sequence[RepositoryRevision]) -> None:
 def _refuse_new_invalid_files(selection: Selection) -> None:
     """Refuse a file that the change makes invalid. Ignoring it would report its objects as pruned."""
     before, after = selection.revisions
-    known_problems: set[Problem] = set()
+    known_problems: set[Finding] = set()
     for target in selection.targets[before]:
         known_problems.update(before.reader.output(target).problems)
 
     problems = set()
     for target in selection.targets[after]:
         for problem in after.reader.output(target).problems:
-            is_new = problem not in known_problems or problem.file in selection.changed_paths
-            if is_new and (after.in_scope(target) or after.contents.in_scope(problem.file)):
+            is_new = problem not in known_problems or problem.location.file in selection.changed_paths
+            if is_new and (after.in_scope(target) or after.contents.in_scope(problem.location.file)):
                 problems.add(problem)
 
     # If an Application that syncs its own file becomes invalid, no source reads that file any more.
     former_definitions = after.retired.intersection(definition.path for definition in before.definitions)
     for path in selection.changed_paths & (after.loose_paths() | former_definitions):
         if before.contents.file(path).documents and not before.contents.file(path).errors:
-            problems.update(replace(error, file=path) for error in after.contents.file(path).errors)
+            problems.update(error.in_file(path) for error in after.contents.file(path).errors)
     if problems:
         raise FleetError(problems)

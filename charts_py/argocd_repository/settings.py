@@ -16,7 +16,7 @@ from charts_py.contract.schema.load import load
 from charts_py.contract.schema.setting import setting
 from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.text_encoding import decode
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError, file_problem
 from charts_py.fleet.schema_problems import find_schema_problems
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.renderers.plugins import PluginSettings
@@ -87,19 +87,19 @@ def parse_settings(content: bytes | None) -> Settings:
     for position, waiver in enumerate(settings.waivers):
         if waiver.last_day is None:
             message = f"{waiver.expires} is not a valid calendar date; write it as YEAR-MONTH-DAY"
-            raise FleetError([Problem(file=FILE, path=("waivers", position, "expires"), message=message)])
+            raise FleetError([file_problem(FILE, message, path=("waivers", position, "expires"))])
 
     for position, chart in enumerate(settings.root_charts):
         if not all("=" in value for value in chart.values):
             message = "write each value as KEY=VALUE, such as global.stage=prod"
-            raise FleetError([Problem(file=FILE, path=("rootCharts", position, "values"), message=message)])
+            raise FleetError([file_problem(FILE, message, path=("rootCharts", position, "values"))])
 
     # The list counts as complete, so a placeholder would hide the real clusters.
     for position, cluster in enumerate(settings.clusters):
         for key, value in (("name", cluster.name), ("server", cluster.server)):
             if value in (PLACEHOLDER_NAME, PLACEHOLDER_SERVER):
                 message = f"{value} is a placeholder; list every cluster that argocd cluster list prints"
-                raise FleetError([Problem(file=FILE, path=("clusters", position, key), message=message)])
+                raise FleetError([file_problem(FILE, message, path=("clusters", position, key))])
     return settings
 
 

@@ -31,8 +31,8 @@ def with_patch_cause(
         return replace(finding, cause=patch_cause(file, region, key, ()))
 
     steps = _steps_to_field(region.patches[key], manifest, finding)
-    message = finding.message + _container_hint(manifest, finding.field)
-    return replace(finding, problem=message, fix="", cause=patch_cause(file, region, key, steps))
+    finding = finding.with_remark(_container_hint(manifest, finding.field))
+    return replace(finding, cause=patch_cause(file, region, key, steps))
 
 
 def _steps_to_field(patch: Any, value: Any, finding: Finding) -> KeyPath:
@@ -88,4 +88,4 @@ def _container_hint(manifest: Manifest | None, field: str) -> str:
     existing = [str(value_at(each, "name")) for each in containers if value_at(each, "image")]
     if not existing:
         return ""
-    return f" A patch adds a new container unless it names an existing one: {', '.join(existing)}."
+    return f"A patch adds a new container unless it names an existing one: {', '.join(existing)}."

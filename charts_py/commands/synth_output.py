@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from charts_py.commands import exit_codes
 from charts_py.contract.program.wording import pluralize
+from charts_py.fleet.problem import problem_json, with_excerpt
 from charts_py.synth.model import Request, SynthResult
 
 if TYPE_CHECKING:
@@ -23,7 +24,7 @@ def exit_code(outcome: SynthResult) -> int:
 
 def to_json(outcome: SynthResult) -> dict[str, Any]:
     findings = list(map(_finding_json, outcome.findings))
-    unusable = [problem.to_json() for problem in outcome.unusable]
+    unusable = [problem_json(problem) for problem in outcome.unusable]
     return {**asdict(outcome), "findings": findings, "unusable": unusable}
 
 
@@ -41,7 +42,7 @@ def _finding_json(finding: Finding) -> dict[str, Any]:
 
 
 def format_text(outcome: SynthResult, request: Request) -> str:
-    lines = [problem.render() for problem in outcome.unusable]
+    lines = [with_excerpt(problem) for problem in outcome.unusable]
     lines += [format_findings(outcome.findings)] if outcome.findings else []
     lines += [f"{difference.kind}: {difference.path}" for difference in outcome.differences]
     lines += [f"warning: {warning}" for warning in outcome.warnings]

@@ -15,7 +15,7 @@ from typing import Any
 from charts_py.commands import exit_codes, synth_output
 from charts_py.contract.program.failure import Failure
 from charts_py.contract.program.user_error import UserError
-from charts_py.fleet.problem import printable
+from charts_py.fleet.problem import headline, printable
 from charts_py.synth.model import Request, SynthResult
 from charts_py.synth.progress import Progress, stderr_progress
 from charts_py.synth.run import require_fleet
@@ -110,7 +110,7 @@ def _failure_line(failure: Failure) -> str:
 
 def _result_line(outcome: SynthResult, request: Request, changed: Sequence[str]) -> str:
     problems = synth_output.finding_lines(outcome.findings)
-    problems += [problem.headline() for problem in outcome.unusable]
+    problems += [headline(problem) for problem in outcome.unusable]
     if outcome.blocked:
         return f"error: {_with_count(problems[0], len(problems))}"
     line = synth_output.summary(outcome, request)

@@ -85,7 +85,7 @@ def run(arguments: argparse.Namespace) -> int:
     else:
         print_output("\n".join(diagnostic_formats.text_lines(validation)))
     failing = {"warning": ("warning", "error"), "error": ("error",), "never": ()}[arguments.fail_on]
-    failed = any(diagnostic.severity in failing for diagnostic in validation.diagnostics)
+    failed = any(finding.severity in failing for finding in validation.findings)
     return exit_codes.CHECK_FAILED if failed else exit_codes.OK
 
 

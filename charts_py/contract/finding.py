@@ -61,10 +61,10 @@ class Cause:
     """The location in the fleet's source files that determines the value that a finding is about."""
 
     file: str
-    line: int
-    """Starts at 1, as does `column`."""
-    column: int
-    path: str = dataclasses.field(compare=False)
+    line: int = 0
+    """Starts at 1, as does `column`. Each is 0 if it is unknown."""
+    column: int = 0
+    path: str = dataclasses.field(default="", compare=False)
     """The path of the value, in the notation of fleet file errors: `regions[0].api.minReplicas`.
 
     In a user's manifest, this is the field, or empty for the whole object. It is excluded from comparison,
@@ -81,8 +81,8 @@ class Cause:
         return match[1] if match else ""
 
     def __str__(self) -> str:
-        location = f"{self.file}:{self.line}:{self.column}: {self.path}".removesuffix(": ")
-        return location + called_from(self.callers)
+        position = ":".join(str(part) for part in (self.file, self.line, self.column) if part)
+        return f"{position}: {self.path}".removesuffix(": ") + called_from(self.callers)
 
 
 def cause_at(file: str, mark: tuple[int, int], path: str) -> Cause:
@@ -96,7 +96,7 @@ def called_from(callers: Sequence[str]) -> str:
 
 @dataclass(frozen=True)
 class Finding:
-    """One violation of a validation rule by one object."""
+    """One violation of a rule by an object, a file or a change."""
 
     rule: str
     """The rule ID, as listed by `novacron rules` or passed to `RegionApp.add_rule`."""
@@ -140,6 +140,24 @@ class Finding:
 
     defect: Defect | None = None
 
+    keys: tuple[str | int, ...] = ()
+    """In a settings file, the keys and list indexes that `cause.path` spells out."""
+
+    found: str | None = None
+    """A description of the invalid value in a file."""
+
+    nearest: str | None = None
+    """The one of the valid keys or values that the user probably meant."""
+
+    excerpt: str | None = None
+    """The text of the line at `cause`, unless it can contain a secret."""
+
+    related: Cause | None = None
+    """Another line that contributes to the problem."""
+
+    remarks: tuple[str, ...] = ()
+    """Sentences that later steps add to the message."""
+
     fleet_advice: str = ""
     """The continuation of `fix` that applies only in a fleet repository."""
 
@@ -152,7 +170,24 @@ class Finding:
     @property
     def message(self) -> str:
         """The problem and how to fix it."""
-        return f"{self.problem}. {self.fix[0].upper()}{self.fix[1:]}." if self.fix else self.problem
+        text = f"{self.problem}. {self.fix[0].upper()}{self.fix[1:]}." if self.fix else self.problem
+        return " ".join((text, *self.remarks))
+
+    @property
+    def location(self) -> Cause:
+        """The cause, or a location without a file."""
+        return self.cause or Cause(file="")
+
+    @property
+    def subject(self) -> str:
+        """The name of the object, or an empty string if there is none."""
+        return "" if self.object == NO_OBJECT else str(self.object)
+
+    def in_file(self, file: str) -> Finding:
+        return replace(self, cause=replace(self.location, file=file))
+
+    def with_remark(self, sentence: str) -> Finding:
+        return replace(self, remarks=(*self.remarks, sentence)) if sentence else self
 
     def waived(self, expires: str, reason: str) -> Finding:
         return replace(self, severity=Severity.NOTICE, fix=f"accepted until {expires}: {reason}")

@@ -6,10 +6,11 @@ import dataclasses
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP_VALUES
 from charts_py.fleet.merge import setting_path
-from charts_py.fleet.problem import FleetError, Problem, SourceFile
+from charts_py.fleet.problem import FleetError, SourceFile, file_problem
 from charts_py.fleet.schema_problems import describe_node
 from charts_py.fleet.suggestions import closest_match
 from charts_py.fleet.typed_values import Mismatch, convert, dataclass_schema
@@ -75,14 +76,14 @@ def read_values(region: Region, cls: type[T]) -> T:
     return result
 
 
-def _problem(mismatch: Mismatch, region: Region) -> Problem:
+def _problem(mismatch: Mismatch, region: Region) -> Finding:
     allowed = mismatch.allowed_keys or ()
     nearest = closest_match(str(mismatch.path[-1]), allowed)
 
     origin = region.values.origin if isinstance(region.values, FleetValues) else None
     if origin is None:  # The region or its values were created in Python.
-        return Problem(
-            file=region.path, path=mismatch.path, message=mismatch.message, allowed=allowed, nearest=nearest
+        return file_problem(
+            region.path, mismatch.message, path=mismatch.path, allowed=allowed, nearest=nearest
         )
 
     # A missing key has no line, so the mapping that lacks it decides between the region and `defaults`.

@@ -5,7 +5,7 @@ from typing import Any, Literal
 import pytest
 
 from charts_py.fleet.app_values import read_values
-from charts_py.fleet.problem import FleetError
+from charts_py.fleet.problem import FleetError, headline
 from charts_py.fleet.read import read_regions
 
 
@@ -87,7 +87,7 @@ def test_invalid_value_is_reported_at_its_line(region, defaults, override, expec
     with pytest.raises(FleetError) as caught:
         read_values(region(defaults, override), Values)
     (problem,) = caught.value.problems
-    assert expected in problem.headline()
+    assert expected in headline(problem)
 
 
 def test_all_problems_of_values_from_python_name_the_region(region):

@@ -6,11 +6,11 @@ from collections.abc import Iterable, Iterator
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import text
+from charts_py.contract.finding import Finding
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.settings.images import ARCHITECTURES
 from charts_py.fleet.check import FleetSource
-from charts_py.fleet.problem import Problem
 
 
 def required_architecture(files: Iterable[FleetSource], version: str) -> str | None:
@@ -35,7 +35,7 @@ def required_architecture(files: Iterable[FleetSource], version: str) -> str | N
     return next(iter(examples), None)
 
 
-def conflicting_overrides(file: FleetSource, version: str, architecture: str) -> Iterator[Problem]:
+def conflicting_overrides(file: FleetSource, version: str, architecture: str) -> Iterator[Finding]:
     """Report regions that would inherit the new digests, but keep another `images.architecture`."""
     for position in _following_regions(file, version):
         own = text(file.root.value["regions"][position], "images", "architecture")

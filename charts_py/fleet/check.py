@@ -12,6 +12,7 @@ from functools import cache
 from typing import Any
 
 from charts_py.contract.accessors import sequence, value_at
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import FleetSettings
 from charts_py.contract.schema.json_schema import json_schema
@@ -24,7 +25,7 @@ from charts_py.fleet.file_rules import cross_region_findings, file_findings
 from charts_py.fleet.fleet_schema import fleet_file_schema
 from charts_py.fleet.layer_rules import layer_findings
 from charts_py.fleet.merge import build_environment, merged_settings
-from charts_py.fleet.problem import Problem, SourceFile
+from charts_py.fleet.problem import SourceFile
 from charts_py.fleet.runtime_rules import runtime_findings
 from charts_py.fleet.schema_problems import describe_node, find_schema_problems
 from charts_py.fleet.settings_rules import BrokenRule, settings_findings
@@ -44,12 +45,12 @@ class FleetSource:
     override_documents: Mapping[str, YamlDocument] = field(default_factory=dict)
     """The environment's files in `fleet/overrides/`, by layer."""
 
-    def problem(self, path: KeyPath, message: str, *, found: str | None = None) -> Problem:
+    def problem(self, path: KeyPath, message: str, *, found: str | None = None) -> Finding:
         """Return a problem at the value at `path` or, if it is absent, at its closest ancestor."""
         return self.source.problem(self.root.mark_of(path), path, message, found=found)
 
 
-def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Problem, ...]:
+def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Finding, ...]:
     """Return the validated file, or its problems. `stem` is the file's name without `.yaml`."""
     root = document.root
     source = document.source
@@ -57,12 +58,12 @@ def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Pro
         return document.problems
 
     problems = list(document.problems)
-    invalid_paths = {problem.path for problem in problems}
+    invalid_paths = {problem.keys for problem in problems}
     if not is_valid(fleet_file_schema(), root.value):
         root = coerce_types(root, fleet_file_schema())
         schema_problems = find_schema_problems(root, source)
         # A merge key can bring an invalid value in under another path as well.
-        invalid_paths |= {problem.path for problem in schema_problems}
+        invalid_paths |= {problem.keys for problem in schema_problems}
         problems += _not_yet_reported(schema_problems, document)
     if not isinstance(root.value, dict):
         return tuple(problems)
@@ -84,19 +85,17 @@ def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Pro
     return FleetSource(source=source, root=root, environment=build_environment(root.value, settings))
 
 
-def _not_yet_reported(problems: Iterable[Problem], document: YamlDocument) -> list[Problem]:
+def _not_yet_reported(problems: Iterable[Finding], document: YamlDocument) -> list[Finding]:
     """Drop the problems at positions for which the YAML reader has already reported one."""
-    reported = {(problem.line, problem.column) for problem in document.problems}
-    return [problem for problem in problems if (problem.line, problem.column) not in reported]
+    reported = {problem.cause for problem in document.problems}
+    return [problem for problem in problems if problem.cause not in reported]
 
 
-def _deduplicate(problems: Iterable[Problem]) -> Iterable[Problem]:
+def _deduplicate(problems: Iterable[Finding]) -> Iterable[Finding]:
     """Drop repeats of the same problem at the same position, which occur when regions share a YAML anchor."""
-    unique: dict[tuple[Any, ...], Problem] = {}
+    unique: dict[tuple[Any, ...], Finding] = {}
     for problem in problems:
-        unique.setdefault(
-            (problem.line, problem.column, problem.path[-1:], problem.message, problem.found), problem
-        )
+        unique.setdefault((problem.cause, problem.keys[-1:], problem.problem, problem.found), problem)
     return unique.values()
 
 
@@ -121,7 +120,7 @@ class _CheckedFile:
             if isinstance(item, dict)
         }
 
-    def problem(self, finding: BrokenRule, merged_data: Mapping[str, Any]) -> Problem:
+    def problem(self, finding: BrokenRule, merged_data: Mapping[str, Any]) -> Finding:
         """Convert a finding, whose path starts at the top of the file, to a problem."""
         return self.source.problem(
             self.root.mark_of(finding.path),
@@ -131,22 +130,22 @@ class _CheckedFile:
             nearest=finding.nearest,
         )
 
-    def file_problems(self, stem: str) -> Iterator[Problem]:
+    def file_problems(self, stem: str) -> Iterator[Finding]:
         top_level: KeyPath = ()
         for finding in file_findings(self.valid_data, self.regions, self.waivers, stem):
             if not self.may_be_follow_on_error(finding, [top_level]):
                 yield self.problem(finding, {})
 
-    def cross_region_problems(self, settings: Iterable[FleetSettings]) -> list[Problem]:
+    def cross_region_problems(self, settings: Iterable[FleetSettings]) -> list[Finding]:
         names = [region["name"] for region in self.regions.values()]
         by_region = dict(zip(names, settings, strict=True))
         findings = cross_region_findings(by_region, self.valid_data.get("argocd", {}))
         return [self.problem(finding, {}) for finding in findings]
 
-    def region_settings(self) -> tuple[list[FleetSettings], list[Problem]]:
+    def region_settings(self) -> tuple[list[FleetSettings], list[Finding]]:
         defaults_findings: set[BrokenRule] | None = None
         all_settings: list[FleetSettings] = []
-        problems: list[Problem] = []
+        problems: list[Finding] = []
         for position, region in self.regions.items():
             merged_data = merged_settings(self.defaults, region)
             settings, findings = check_settings(merged_data)

@@ -4,11 +4,12 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.schema.setting import setting_key
 from charts_py.contract.settings.environment import Environment
 from charts_py.contract.settings.workloads import Api
 from charts_py.fleet.check import FleetSource, check_document
-from charts_py.fleet.problem import Problem
+from charts_py.fleet.problem import headline, with_excerpt
 from charts_py.fleet.yaml_reader import read_yaml
 
 HEAD = "environment: lab\nversion: 3.0.0\n"
@@ -22,14 +23,14 @@ NODES = "nodes: {autoscaler: cluster-autoscaler, groups: [{name: a}]}"
 API_KEYS = ", ".join(setting_key(declared) for declared in fields(Api))
 
 
-def check_text(text: str) -> FleetSource | tuple[Problem, ...]:
+def check_text(text: str) -> FleetSource | tuple[Finding, ...]:
     return check_document(read_yaml(text.encode(), "lab.yaml"), "lab")
 
 
 def headlines(text: str) -> list[str]:
     result = check_text(text)
     assert not isinstance(result, FleetSource)
-    return sorted(problem.headline().removeprefix("lab.yaml:") for problem in result)
+    return sorted(headline(problem).removeprefix("lab.yaml:") for problem in result)
 
 
 def valid_environment(text: str) -> Environment:
@@ -296,7 +297,7 @@ def test_arbitrary_document_yields_environment_or_problems(entries: list[tuple[s
     if not isinstance(result, FleetSource):
         assert result
         for problem in result:
-            problem.render()
+            with_excerpt(problem)
 
 
 @pytest.mark.slow

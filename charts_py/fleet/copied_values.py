@@ -6,10 +6,11 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from charts_py.contract.accessors import text
+from charts_py.contract.finding import Finding
 from charts_py.contract.region import Region
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.merge import setting_path
-from charts_py.fleet.problem import Problem, format_path
+from charts_py.fleet.problem import format_path
 from charts_py.inputs.positions import KeyPath
 
 
@@ -39,12 +40,12 @@ class _Use:
         return setting_path(self.file.root, self.region.position, self.claim.setting)
 
 
-def copied_value_errors(file: FleetSource) -> Iterator[Problem]:
+def copied_value_errors(file: FleetSource) -> Iterator[Finding]:
     """Yield the conflicts with which the regions of one environment cannot work."""
     return (_conflict(first, use) for first, use in _conflicts([file]) if use.claim.breaks_failover)
 
 
-def copied_value_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+def copied_value_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
     return (_conflict(first, use) for first, use in _conflicts(sources))
 
 
@@ -62,7 +63,7 @@ def _conflicts(sources: Iterable[FleetSource]) -> Iterator[tuple[_Use, _Use]]:
             yield first, use
 
 
-def _conflict(first: _Use, second: _Use) -> Problem:
+def _conflict(first: _Use, second: _Use) -> Finding:
     # Either of the two can be the copy, so the message has both lines.
     location = f"{first.file.source.file}:{first.file.root.mark_of(first.path).line}"
     message = (

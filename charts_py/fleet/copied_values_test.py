@@ -2,8 +2,9 @@ from pathlib import Path
 
 import pytest
 
+from charts_py.contract.finding import Finding
 from charts_py.fleet.copied_values import copied_value_warnings
-from charts_py.fleet.problem import Problem, format_path
+from charts_py.fleet.problem import format_path
 from charts_py.fleet.read import read_sources
 
 HEAD = """\
@@ -33,7 +34,7 @@ SLIPS = [
 ]
 
 
-def warnings(directory: Path, **environments: str) -> list[Problem]:
+def warnings(directory: Path, **environments: str) -> list[Finding]:
     for name, regions in environments.items():
         (directory / f"{name}.yaml").write_text(f"environment: {name}\n{HEAD}regions:\n{regions}")
     return list(copied_value_warnings(read_sources(directory)))
@@ -46,15 +47,18 @@ def test_regions_that_share_only_the_global_name_get_no_warning(tmp_path):
 @pytest.mark.parametrize(("own", "copied", "setting"), [*SLIPS, ("west-2", "west-1", "dns.shared.awsRegion")])
 def test_value_of_another_region_is_reported_at_its_line(tmp_path, own, copied, setting):
     (problem,) = warnings(tmp_path, production=FIRST + SECOND.replace(own, copied))
-    assert format_path(problem.path) == f"regions[1].{setting}"
-    assert copied in str(problem.source)
+    assert format_path(problem.keys) == f"regions[1].{setting}"
+    assert copied in str(problem.excerpt)
 
 
 @pytest.mark.parametrize(("own", "copied", "setting"), [*SLIPS, ("staging", "global", "dns.shared.host")])
 def test_value_of_another_file_is_reported_with_both_lines(tmp_path, own, copied, setting):
     staging = SECOND.replace("global", "staging").replace(own, copied)
     (problem,) = warnings(tmp_path, production=FIRST, staging=staging)
-    assert (Path(problem.file).name, format_path(problem.path)) == ("staging.yaml", f"regions[0].{setting}")
+    assert (Path(problem.location.file).name, format_path(problem.keys)) == (
+        "staging.yaml",
+        f"regions[0].{setting}",
+    )
 
     line = (tmp_path / "production.yaml").read_text().partition(copied)[0].count("\n") + 1
     assert f"production.yaml:{line})" in problem.message
@@ -63,7 +67,7 @@ def test_value_of_another_file_is_reported_with_both_lines(tmp_path, own, copied
 def test_host_under_defaults_is_reported_once(tmp_path):
     regions = "  [{name: a}, {name: b}, {name: c}]\ndefaults: {api: {host: api.example}}\n"
     (problem,) = warnings(tmp_path, production=regions)
-    assert problem.path == ("defaults", "api", "host")
+    assert problem.keys == ("defaults", "api", "host")
 
 
 @pytest.mark.parametrize(("port", "count"), [(8881, 1), (8882, 0)])

@@ -8,10 +8,11 @@ from typing import Final
 
 from charts_py.contract import path_checks
 from charts_py.contract.argocd.objects import is_crd
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.text_encoding import decode
 from charts_py.fleet.manifest_file import SUFFIXES, read_documents
-from charts_py.fleet.problem import FleetError, Problem, file_problem
+from charts_py.fleet.problem import FleetError, file_problem
 from charts_py.inputs.text import MAX_FILE_BYTES, read_limited
 
 CRD: Final = "CustomResourceDefinition"
@@ -34,7 +35,7 @@ def read_crds(schemas: Path) -> Iterator[tuple[Path, Manifest]]:
             raise FleetError([file_problem(file, f"cannot read the file: {error.strerror}")]) from error
         if len(data) <= MAX_FILE_BYTES and CRD not in decode(data, "replace"):
             continue
-        problems: list[Problem] = []
+        problems: list[Finding] = []
         documents = read_documents(data, file.as_posix(), problems)
         if problems:
             raise FleetError(problems)

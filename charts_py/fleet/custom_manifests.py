@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract import path_checks
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import GENERATED, SCHEMAS
 from charts_py.fleet.check import FleetSource
@@ -21,7 +22,7 @@ from charts_py.fleet.manifest_directory import (
     list_directory,
 )
 from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
-from charts_py.fleet.problem import Problem, file_problem
+from charts_py.fleet.problem import file_problem
 from charts_py.fleet.raw_file import read_raw_fleet_file
 from charts_py.fleet.suggestions import closest_match
 
@@ -32,7 +33,7 @@ ALL_ENVIRONMENTS: Final = "_all"
 
 def attach_custom_manifests(
     fleet: Path, sources: Sequence[FleetSource]
-) -> tuple[list[FleetSource], list[Problem]]:
+) -> tuple[list[FleetSource], list[Finding]]:
     directory = fleet / MANIFESTS_DIR
     if not path_checks.exists(directory) and not path_checks.is_symlink(directory):
         return list(sources), []
@@ -77,7 +78,7 @@ class _ManifestIndex:
     """The custom manifests of one fleet. Each directory is read once, however many regions use it."""
 
     def __init__(self, fleet: Path) -> None:
-        self.problems: list[Problem] = []
+        self.problems: list[Finding] = []
         self._fleet = fleet
         self._read = cache(self._read_directory)
         # The region names come from the unvalidated files, so that an error in a fleet file does not also
@@ -114,9 +115,7 @@ class _ManifestIndex:
             first = objects.setdefault(identity, document)
             if first is not document:
                 message = f"{identity} is also defined in {first.file}:{first.line}; remove one of the two"
-                self.problems.append(
-                    Problem(file=document.file, line=document.line, column=1, message=message)
-                )
+                self.problems.append(file_problem(document.file, message, line=document.line, column=1))
         return objects
 
     def kustomizations(self) -> list[Kustomization]:

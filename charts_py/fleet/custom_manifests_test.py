@@ -43,7 +43,7 @@ def test_invalid_fleet_file_causes_no_error_about_its_manifest_directory(fleet: 
     (fleet / "lab.yaml").write_text(f"environment: lab\nversion: 3.0.0\nregions: [{{name: {name}}}]\n")
     with pytest.raises(FleetError) as caught:
         read_fleet(fleet)
-    assert [problem.path for problem in caught.value.problems] == [("regions", 0, "name")]
+    assert [problem.keys for problem in caught.value.problems] == [("regions", 0, "name")]
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
@@ -111,7 +111,7 @@ def test_duplicate_object_in_region_is_reported_with_both_files(fleet: Path) -> 
         read_fleet(fleet)
     (problem,) = caught.value.problems
     first = (fleet / "manifests/lab/banner.yaml").as_posix()
-    assert problem.file == (fleet / "manifests/lab/a/banner.yaml").as_posix()
+    assert problem.location.file == (fleet / "manifests/lab/a/banner.yaml").as_posix()
     assert problem.message.startswith(f"ConfigMap novacron/banner is also defined in {first}:1;")
 
 

@@ -15,7 +15,7 @@ from typing import Any
 
 from charts_py.contract.merge_patch import merge_patch, with_value
 from charts_py.contract.text_encoding import decode, encode_like
-from charts_py.fleet.problem import FleetError, Problem, format_path
+from charts_py.fleet.problem import FleetError, file_problem, format_path
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.positions import KeyPath, Mark, Node
 
@@ -237,4 +237,4 @@ def _require_content(data: bytes, file: str, expected: Any, remedy: str) -> None
     after = read_yaml(data, file)
     if after.problems or after.mapping != expected:
         message = f"cannot edit this file automatically because of its YAML layout; {remedy}"
-        raise FleetError([Problem(file=file, message=message)])
+        raise FleetError([file_problem(file, message)])

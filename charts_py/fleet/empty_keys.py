@@ -9,18 +9,19 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract.accessors import value_at
+from charts_py.contract.finding import Finding
 from charts_py.contract.region import FleetSettings
 from charts_py.contract.schema.setting import declared_settings
 from charts_py.contract.settings.add_ons import VALUES
 from charts_py.contract.settings.additions import PATCHES
 from charts_py.fleet.check import FleetSource
-from charts_py.fleet.problem import Problem, format_path
+from charts_py.fleet.problem import format_path
 from charts_py.inputs.positions import KeyPath, Mark, Node
 
 _FIX: Final = "Remove the key, or write `null` if you intend that"
 
 
-def empty_key_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+def empty_key_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
     for file in sources:
         reported: set[Mark] = set()  # Regions can share a key through an anchor.
         for path, mark in _empty_keys(file.root, ()):

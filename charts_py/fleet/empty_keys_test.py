@@ -40,7 +40,7 @@ def warnings(tmp_path, keys, value):
 def test_empty_key_gets_a_warning_and_a_written_null_does_not(tmp_path, keys, consequence):
     (warning,) = warnings(tmp_path, keys, "# a: b")
     assert consequence in warning.message
-    assert warning.line == 11 + keys.count(".")
+    assert warning.location.line == 11 + keys.count(".")
     assert not warnings(tmp_path, keys, "null")
 
 

@@ -99,7 +99,7 @@ def test_empty_value_equals_unset_or_is_rejected_with_its_line(path):
         assert isinstance(reference, FleetSource), reference
         assert result.environment == reference.environment
     else:
-        assert [problem for problem in result if not problem.line] == []
+        assert [problem for problem in result if not problem.location.line] == []
 
 
 def test_null_in_region_removes_default_agent_limit():
@@ -115,11 +115,11 @@ def test_empty_resource_request_is_reported_once(layer, key):
     region = {"name": "lab-1", **(settings if layer == "regions" else {})}
     fleet = {"environment": "production", "version": "3.0.0", "regions": [region]}
     (problem,) = check_data({**fleet, "defaults": settings if layer == "defaults" else {}})
-    assert problem.path[-1] == key
+    assert problem.keys[-1] == key
 
 
 def test_invalid_name_in_list_item_is_reported_once():
     fleet = copy.deepcopy(FLEET)
     fleet["defaults"]["nodes"]["groups"][1]["name"] = -5
     (problem,) = check_data(fleet)
-    assert problem.path == ("defaults", "nodes", "groups", 1, "name")
+    assert problem.keys == ("defaults", "nodes", "groups", 1, "name")

@@ -6,11 +6,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.region import Region
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource, check_document
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError, headline
 from charts_py.fleet.read import SUFFIX, read_fleet
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.git import run_git
@@ -66,7 +67,7 @@ def in_history(root: Path, name: str, environment: str | None) -> LocatedRegion:
             if isinstance(checked, FleetSource):
                 environments.append(checked.environment)
             elif not unreadable:
-                unreadable = f"; {file} at commit {commit[:12]} is invalid: {checked[0].headline()}"
+                unreadable = f"; {file} at commit {commit[:12]} is invalid: {headline(checked[0])}"
         region = select_region(environments, name, environment)
         if region is not None:
             source = f"{FLEET_DIR}/{region.environment}{SUFFIX} at commit {commit[:12]}, {day}"
@@ -97,7 +98,7 @@ def select_region(environments: Iterable[Environment], name: str, environment: s
     return matches[0] if matches else None
 
 
-def _check_file(data: bytes, file: str) -> FleetSource | Sequence[Problem]:
+def _check_file(data: bytes, file: str) -> FleetSource | Sequence[Finding]:
     document = read_yaml(data, file)
     stem = document.mapping.get("environment")
     return check_document(document, stem if isinstance(stem, str) else Path(file).stem)

@@ -8,15 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from charts_py.contract.finding import Finding
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.copied_values import copied_value_errors
 from charts_py.fleet.databases.problems import database_errors
 from charts_py.fleet.merge import setting_path
-from charts_py.fleet.problem import Problem
 from charts_py.fleet.version_rules import version_problems
 
 
-def generation_problems(files: Iterable[FleetSource]) -> list[Problem]:
+def generation_problems(files: Iterable[FleetSource]) -> list[Finding]:
     problems = []
     for file in files:
         problems += version_problems([file])
@@ -26,7 +26,7 @@ def generation_problems(files: Iterable[FleetSource]) -> list[Problem]:
     return problems
 
 
-def _untrusted_vm_targets(file: FleetSource) -> Iterator[Problem]:
+def _untrusted_vm_targets(file: FleetSource) -> Iterator[Finding]:
     regions = file.environment.regions
     for target in regions:
         if target.security.certificates != "self-signed":

@@ -13,12 +13,13 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract import path_checks
+from charts_py.contract.finding import Finding
 from charts_py.contract.image_reference import Image
 from charts_py.contract.schema.patterns import DNS_LABEL, IMAGE
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.manifest_directory import list_directory
-from charts_py.fleet.problem import Problem, SourceFile, file_problem, quoted
+from charts_py.fleet.problem import SourceFile, file_problem, quoted
 from charts_py.fleet.suggestions import closest_match
 from charts_py.fleet.yaml_reader import MAX_FILE_BYTES, read_yaml
 from charts_py.inputs.positions import KeyPath, Mark, Node
@@ -81,9 +82,9 @@ class ImageFile:
     def references(self, region: str) -> dict[str, str]:
         return {name: entry.reference for name, entry in self.entries_in(region).items()}
 
-    def problem(self, entry: ImageEntry, message: str) -> Problem:
+    def problem(self, entry: ImageEntry, message: str) -> Finding:
         line, column = entry.mark.line, entry.mark.column
-        return Problem(file=self.path.as_posix(), line=line, column=column, path=entry.path, message=message)
+        return file_problem(self.path.as_posix(), message, line=line, column=column, path=entry.path)
 
 
 def image_file_path(fleet: Path, namespace: str, environment: str) -> Path:
@@ -92,7 +93,7 @@ def image_file_path(fleet: Path, namespace: str, environment: str) -> Path:
 
 def attach_team_images(
     fleet: Path, sources: Sequence[FleetSource]
-) -> tuple[list[FleetSource], list[Problem]]:
+) -> tuple[list[FleetSource], list[Finding]]:
     files, problems = read_image_files(fleet)
     result = []
     for source in sources:
@@ -107,19 +108,19 @@ def attach_team_images(
     return result, problems
 
 
-def _unknown_regions(files: Iterable[ImageFile], regions: tuple[str, ...]) -> Iterator[Problem]:
+def _unknown_regions(files: Iterable[ImageFile], regions: tuple[str, ...]) -> Iterator[Finding]:
     """Report pins of unknown regions. Otherwise, renaming a region would silently revert its hotfix."""
     for file in files:
         for entry in file.entries.values():
             for region in entry.pins.keys() - regions:
                 message = f"{file.environment} has no region with this name, so the pin would be ignored"
                 problem = file.problem(entry.pins[region], message)
-                yield replace(problem, allowed=regions, nearest=closest_match(region, regions))
+                yield replace(problem, candidates=regions, nearest=closest_match(region, regions))
 
 
-def read_image_files(fleet: Path) -> tuple[list[ImageFile], list[Problem]]:
+def read_image_files(fleet: Path) -> tuple[list[ImageFile], list[Finding]]:
     files: list[ImageFile] = []
-    problems: list[Problem] = []
+    problems: list[Finding] = []
     environments = sorted(path.stem for path in path_checks.glob(fleet, f"*{_SUFFIX}"))
     for path in _find_files(fleet / IMAGES_DIR, environments, problems):
         try:
@@ -130,7 +131,7 @@ def read_image_files(fleet: Path) -> tuple[list[ImageFile], list[Problem]]:
     return files, problems
 
 
-def _find_files(directory: Path, environments: Collection[str], problems: list[Problem]) -> Iterator[Path]:
+def _find_files(directory: Path, environments: Collection[str], problems: list[Finding]) -> Iterator[Path]:
     misplaced = (
         f"this would be ignored; image files belong in {directory.as_posix()}/NAMESPACE/ENVIRONMENT{_SUFFIX}"
     )
@@ -150,7 +151,7 @@ def _find_files(directory: Path, environments: Collection[str], problems: list[P
                 problems.append(file_problem(path, misplaced, allowed=file_names, nearest=nearest))
 
 
-def parse_image_file(path: Path, content: bytes, problems: list[Problem]) -> ImageFile:
+def parse_image_file(path: Path, content: bytes, problems: list[Finding]) -> ImageFile:
     """Return the valid entries of an image file, and append its problems to `problems`."""
     document = read_yaml(content, path.as_posix())
     lines = document.source.lines
@@ -171,7 +172,7 @@ def parse_image_file(path: Path, content: bytes, problems: list[Problem]) -> Ima
     return ImageFile(path=path, entries=entries)
 
 
-def _parse_entry(source: SourceFile, path: KeyPath, node: Node, problems: list[Problem]) -> ImageEntry | None:
+def _parse_entry(source: SourceFile, path: KeyPath, node: Node, problems: list[Finding]) -> ImageEntry | None:
     """Return the image of an entry or of a regional pin, or None if it is not valid."""
     is_pin = len(path) > 1
     allowed = (IMAGE_KEY,) if is_pin else (IMAGE_KEY, REGIONS_KEY)
@@ -191,7 +192,7 @@ def _parse_entry(source: SourceFile, path: KeyPath, node: Node, problems: list[P
     return ImageEntry(reference=image.node.value, mark=image.node.mark, path=(*path, IMAGE_KEY))
 
 
-def _parse_pins(source: SourceFile, name: str, node: Node, problems: list[Problem]) -> dict[str, ImageEntry]:
+def _parse_pins(source: SourceFile, name: str, node: Node, problems: list[Finding]) -> dict[str, ImageEntry]:
     regions = node.entries.get(REGIONS_KEY)
     if regions is None or regions.node.value is None:
         return {}

@@ -9,13 +9,14 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from charts_py.contract import path_checks
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.schema.patterns import DNS_LABEL
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet import kustomize
 from charts_py.fleet.manifest_file import SUFFIXES, read_documents
 from charts_py.fleet.normalize import normalize_manifest
-from charts_py.fleet.problem import Problem, file_problem
+from charts_py.fleet.problem import file_problem
 from charts_py.fleet.suggestions import closest_match
 from charts_py.inputs.kustomizations import FILE_NAMES
 from charts_py.inputs.text import read_limited
@@ -74,7 +75,7 @@ def is_documentation(entry: Path) -> bool:
     return _DOCUMENTATION.fullmatch(entry.name) is not None and not path_checks.is_dir(entry)
 
 
-def list_directory(directory: Path, problems: list[Problem]) -> list[Path]:
+def list_directory(directory: Path, problems: list[Finding]) -> list[Path]:
     """Return the visible entries in sorted order.
 
     A broken symlink is reported as a problem, because ignoring it would prune its objects.
@@ -99,7 +100,7 @@ class DirectoryReader:
     """Removed regions, and the regions of other environments. A directory with such a name is not an app
     directory.
     """
-    problems: list[Problem]
+    problems: list[Finding]
 
     def read(self, directory: Path) -> list[ManifestDocument]:
         """Return all objects below `directory`, following symlinks."""
@@ -204,7 +205,7 @@ class DirectoryReader:
             self._report(file, str(error))
             return
         # Lines of the build output do not exist in any file.
-        problems: list[Problem] = []
+        problems: list[Finding] = []
         documents = _parse_documents(built, file, scope, problems, is_built=True)
         yield from (replace(each, line=1) for each in documents)
         self.problems.extend(file_problem(file, f"in the build output: {each.message}") for each in problems)
@@ -237,14 +238,14 @@ def _is_valid_setting(key: str, value: object) -> bool:
 
 
 def _parse_documents(
-    data: bytes, file: Path, scope: _Scope, problems: list[Problem], *, is_built: bool = False
+    data: bytes, file: Path, scope: _Scope, problems: list[Finding], *, is_built: bool = False
 ) -> Iterator[ManifestDocument]:
     name = file.as_posix()
     for line, value in read_documents(data, name, problems, refuse_ambiguities=not is_built):
         try:
             manifest = normalize_manifest(value)
         except ValueError as error:
-            problems.append(Problem(file=name, line=line, column=1, message=str(error)))
+            problems.append(file_problem(name, str(error), line=line, column=1))
         else:
             yield ManifestDocument(
                 manifest=manifest,

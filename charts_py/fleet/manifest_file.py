@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any, Final
 
-from charts_py.fleet.problem import Problem, SourceFile, printable
+from charts_py.contract.finding import Finding
+from charts_py.fleet.problem import SourceFile, file_problem, printable
 from charts_py.inputs.yaml_errors import YamlError
 from charts_py.inputs.yaml_loader import Document, load_manifests
 
@@ -14,7 +15,7 @@ SUFFIXES: Final = (".yaml", ".yml", ".json")
 
 
 def read_documents(
-    data: bytes, file: str, problems: list[Problem], *, refuse_ambiguities: bool = False
+    data: bytes, file: str, problems: list[Finding], *, refuse_ambiguities: bool = False
 ) -> list[tuple[int, Any]]:
     """Return the readable documents of a file, each with its first line. A `List` is replaced by its items.
 
@@ -30,7 +31,7 @@ def read_documents(
     return [(document.line, document.value) for document in documents if document.error is None]
 
 
-def syntax_problem(document: Document, error: YamlError, file: str) -> Problem:
+def syntax_problem(document: Document, error: YamlError, file: str) -> Finding:
     """Return the problem of an unreadable document, without the source line, which can contain a secret."""
     if error.mark is None:
         return _problem(error, file)
@@ -38,9 +39,9 @@ def syntax_problem(document: Document, error: YamlError, file: str) -> Problem:
     problem = source.problem(
         error.mark._replace(line=error.mark.line - document.lines_before), (), error.message
     )
-    return replace(problem, line=error.mark.line, source=None)
+    return replace(problem, cause=replace(problem.location, line=error.mark.line), excerpt=None)
 
 
-def _problem(error: YamlError, file: str) -> Problem:
-    line, column = error.mark or (None, None)
-    return Problem(file=file, line=line, column=column, message=printable(error.message))
+def _problem(error: YamlError, file: str) -> Finding:
+    line, column = error.mark or (0, 0)
+    return file_problem(file, printable(error.message), line=line, column=column)

@@ -12,12 +12,13 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract import path_checks
+from charts_py.contract.finding import Finding
 from charts_py.contract.repository import OVERRIDES
 from charts_py.contract.settings.delivery import LayerSettings
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.layer_rules import override_message
 from charts_py.fleet.manifest_directory import list_directory
-from charts_py.fleet.problem import Problem, file_problem
+from charts_py.fleet.problem import file_problem
 from charts_py.fleet.suggestions import closest_match
 from charts_py.fleet.yaml_reader import MAX_FILE_BYTES, YamlDocument, read_yaml
 
@@ -55,7 +56,7 @@ def written_commits(document: YamlDocument) -> dict[str, str]:
     return {str(key): entry.node.raw or str(entry.node.value) for key, entry in document.root.entries.items()}
 
 
-def override_problem(source: FleetSource, layer: str, region: str, message: str) -> Problem:
+def override_problem(source: FleetSource, layer: str, region: str, message: str) -> Finding:
     """Return a problem at the line that sets an override, in either of its two possible files."""
     document = source.override_documents.get(layer)
     if document and document.root and region in document.root.entries:
@@ -65,7 +66,7 @@ def override_problem(source: FleetSource, layer: str, region: str, message: str)
 
 
 def attach_overrides(
-    fleet: Path, sources: Sequence[FleetSource], problems: list[Problem]
+    fleet: Path, sources: Sequence[FleetSource], problems: list[Finding]
 ) -> list[FleetSource]:
     """Return the sources with the overrides of their files, and append every error to `problems`."""
     directory = fleet / OVERRIDES_DIR
@@ -83,7 +84,7 @@ def attach_overrides(
     return list(by_name.values())
 
 
-def _yaml_files(directory: Path, problems: list[Problem]) -> Iterator[Path]:
+def _yaml_files(directory: Path, problems: list[Finding]) -> Iterator[Path]:
     for entry in list_directory(directory, problems):
         if entry.suffix.lower() in (".yaml", ".yml"):
             yield entry
@@ -93,7 +94,7 @@ def _yaml_files(directory: Path, problems: list[Problem]) -> Iterator[Path]:
             yield from _yaml_files(entry, problems)
 
 
-def _read(path: Path, problems: list[Problem]) -> YamlDocument | None:
+def _read(path: Path, problems: list[Finding]) -> YamlDocument | None:
     if not path_checks.is_file(path):
         problems.append(file_problem(path, "not a regular file"))
         return None
@@ -106,7 +107,7 @@ def _read(path: Path, problems: list[Problem]) -> YamlDocument | None:
 
 
 def _with_overrides(
-    source: FleetSource, layer: str, document: YamlDocument, problems: list[Problem]
+    source: FleetSource, layer: str, document: YamlDocument, problems: list[Finding]
 ) -> FleetSource:
     """Return the source with the entries of one override file, and append every error to `problems`."""
     commits = written_commits(document)
@@ -122,7 +123,7 @@ def _with_overrides(
         return source
     if not commits:
         message = "the file lists no override; add an entry of the form REGION: COMMIT, or delete the file"
-        problems.append(Problem(file=document.source.file, message=message))
+        problems.append(file_problem(document.source.file, message))
         return source
 
     source = replace(source, override_documents={**source.override_documents, layer: document})

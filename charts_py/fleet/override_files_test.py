@@ -66,7 +66,7 @@ def test_invalid_file_is_reported(tmp_path, path, text, message):
     file = write(tmp_path, path, text)
     with pytest.raises(FleetError, match=message) as error:
         read_sources(tmp_path / "fleet")
-    assert [problem.file for problem in error.value.problems] == [str(file)]
+    assert [problem.location.file for problem in error.value.problems] == [str(file)]
 
 
 def test_invalid_file_blocks_only_its_environment(tmp_path):

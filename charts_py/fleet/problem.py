@@ -6,10 +6,11 @@ import json
 import re
 import unicodedata
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.program.user_error import UserError
 from charts_py.inputs.positions import KeyPath, Mark
 from charts_py.inputs.text import UNICODE_SPACES
@@ -33,82 +34,82 @@ _MAX_QUOTED_LENGTH = 80
 """How much of a long value is quoted."""
 
 
-@dataclass(frozen=True, kw_only=True)
-class Problem:
-    """One error or warning in a fleet file."""
-
-    file: str
-    """The file's name as the user gave it."""
-    message: str
-    path: KeyPath = ()
-    """The keys and list indexes that lead to the invalid value."""
-    line: int | None = None
-    """Starts at 1, like `column`. Both are None if the problem concerns the whole file."""
-    column: int | None = None
-    found: str | None = None
-    allowed: tuple[str, ...] = ()
-    """The valid keys or values, if there are only a few."""
-    nearest: str | None = None
-    """The valid key or value that the user probably meant."""
-    source: str | None = None
-
-    def headline(self) -> str:
-        """Format the problem on one line: `file:line:column: path: message; found ...; did you mean ...?`."""
-        location = self.file if self.line is None else f"{self.file}:{self.line}:{self.column}"
-        text = f"{location}: {format_path(self.path)}: " if self.path else f"{location}: "
-        text += self.message
-        if self.found is not None and not (self.path and str(self.path[-1]) == self.found):
-            text += f"; found {self.found}"
-        if self.nearest is not None:
-            text += f"; did you mean {self.nearest}?"
-        if self.allowed:
-            text += f"{'' if self.nearest is not None else ';'} allowed: {', '.join(self.allowed)}"
-        return text
-
-    def render(self) -> str:
-        """Return the headline, followed by the source line and a caret under the column if they are known."""
-        if self.source is None or self.column is None:
-            return self.headline()
-        start = max(0, self.column - 1 - _MAX_SHOWN_COLUMNS // 2)
-        line = printable(self.source[start : start + _MAX_SHOWN_COLUMNS]).rstrip()
-        return f"{self.headline()}\n    {line}\n    {' ' * (self.column - 1 - start)}^"
-
-    def to_json(self) -> dict[str, Any]:
-        entries: dict[str, Any] = {
-            "file": self.file,
-            "line": self.line,
-            "column": self.column,
-            "path": format_path(self.path) or None,
-            "message": self.message,
-            "found": self.found,
-            "allowed": list(self.allowed) or None,
-            "nearest": self.nearest,
-        }
-        return {key: value for key, value in entries.items() if value is not None}
+INVALID_FLEET = "invalid-fleet"
+"""The rule of every mistake in a settings file. No waiver accepts it."""
 
 
 def file_problem(
-    path: Path, message: str, *, allowed: tuple[str, ...] = (), nearest: str | None = None
-) -> Problem:
-    return Problem(file=path.as_posix(), message=message, allowed=allowed, nearest=nearest)
+    file: Path | str,
+    message: str,
+    *,
+    line: int = 0,
+    column: int = 0,
+    path: KeyPath = (),
+    allowed: tuple[str, ...] = (),
+    nearest: str | None = None,
+) -> Finding:
+    """Return an error in a file. `allowed` has the valid keys or values, if there are only a few."""
+    name = file if isinstance(file, str) else file.as_posix()
+    cause = Cause(file=name, line=line, column=column, path=format_path(path))
+    return Finding(INVALID_FLEET, message, cause=cause, keys=path, candidates=allowed, nearest=nearest)
+
+
+def headline(problem: Finding) -> str:
+    """Format a problem on one line: `file:line:column: path: message; found ...; did you mean ...?`."""
+    cluster = f" in {problem.cluster}" if problem.cluster else ""
+    text = ": ".join(filter(None, (str(problem.location), problem.subject + cluster, problem.problem)))
+    if problem.fix:
+        text += f"; {problem.fix}"
+    if problem.found is not None and not (problem.keys and str(problem.keys[-1]) == problem.found):
+        text += f"; found {problem.found}"
+    if problem.nearest is not None:
+        text += f"; did you mean {problem.nearest}?"
+    if problem.candidates:
+        text += f"{'' if problem.nearest is not None else ';'} allowed: {', '.join(problem.candidates)}"
+    return f"{text} (see {problem.related})" if problem.related else text
+
+
+def with_excerpt(problem: Finding) -> str:
+    """Return the headline, followed by the source line and a caret under the column if they are known."""
+    if problem.excerpt is None:
+        return headline(problem)
+    column = problem.location.column
+    start = max(0, column - 1 - _MAX_SHOWN_COLUMNS // 2)
+    line = printable(problem.excerpt[start : start + _MAX_SHOWN_COLUMNS]).rstrip()
+    return f"{headline(problem)}\n    {line}\n    {' ' * (column - 1 - start)}^"
+
+
+def problem_json(problem: Finding) -> dict[str, Any]:
+    location = problem.location
+    entries: dict[str, Any] = {
+        "file": location.file,
+        "line": location.line or None,
+        "column": location.column or None,
+        "path": location.path or None,
+        "message": problem.message,
+        "found": problem.found,
+        "allowed": list(problem.candidates) or None,
+        "nearest": problem.nearest,
+    }
+    return {key: value for key, value in entries.items() if value is not None}
 
 
 class FleetError(UserError):
     """A fleet file is not valid. The message lists every problem with its file and line."""
 
-    def __init__(self, problems: Iterable[Problem]) -> None:
+    def __init__(self, problems: Iterable[Finding]) -> None:
         self.problems = tuple(sorted(problems, key=_sort_key))
         super().__init__(self.problems)
 
     def __str__(self) -> str:
-        shown = [problem.render() for problem in self.problems[:MAX_SHOWN_PROBLEMS]]
+        shown = [with_excerpt(problem) for problem in self.problems[:MAX_SHOWN_PROBLEMS]]
         total = len(self.problems)
         if total > MAX_SHOWN_PROBLEMS:
             shown.append(f"{total} problems; the first {MAX_SHOWN_PROBLEMS} are shown")
         return "\n".join(shown)
 
     def to_json(self) -> dict[str, Any]:
-        shown = [problem.to_json() for problem in self.problems[:MAX_SHOWN_PROBLEMS]]
+        shown = [problem_json(problem) for problem in self.problems[:MAX_SHOWN_PROBLEMS]]
         return {"count": len(self.problems), "problems": shown}
 
 
@@ -129,7 +130,7 @@ class SourceFile:
         found: str | None = None,
         allowed: tuple[str, ...] = (),
         nearest: str | None = None,
-    ) -> Problem:
+    ) -> Finding:
         """Return a problem at a position in this file.
 
         If the line contains a Unicode character that only looks like a space, that character is reported as
@@ -142,17 +143,16 @@ class SourceFile:
                 f"this line contains a {name} (U+{ord(space[1]):04X}); replace it with an ordinary space"
             )
             mark, found, allowed, nearest = Mark(mark.line, space.start(1) + 1), None, (), None
-        return Problem(
-            file=self.file,
+        problem = file_problem(
+            self.file,
+            message,
             line=mark.line,
             column=mark.column,
             path=path,
-            message=message,
-            found=found,
             allowed=allowed,
             nearest=nearest,
-            source=line,
         )
+        return replace(problem, found=found, excerpt=line)
 
 
 def format_path(path: KeyPath) -> str:
@@ -182,5 +182,5 @@ def printable(text: str) -> str:
     return "".join(" " if char == "\t" else char if char.isprintable() else "�" for char in text)
 
 
-def _sort_key(problem: Problem) -> tuple[str, int, int, str, str]:
-    return problem.file, problem.line or 0, problem.column or 0, format_path(problem.path), problem.message
+def _sort_key(problem: Finding) -> tuple[Cause, str, str]:
+    return problem.location, problem.location.path, problem.problem

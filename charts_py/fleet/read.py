@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from charts_py.contract import path_checks
+from charts_py.contract.finding import Finding
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP
 from charts_py.contract.settings.environment import Environment
@@ -15,7 +16,7 @@ from charts_py.fleet.custom_manifests import ALL_ENVIRONMENTS, MANIFESTS_DIR, at
 from charts_py.fleet.image_files import IMAGES_DIR, attach_team_images
 from charts_py.fleet.manifest_directory import BROKEN_SYMLINK
 from charts_py.fleet.override_files import OVERRIDES_DIR, attach_overrides
-from charts_py.fleet.problem import FleetError, Problem, file_problem
+from charts_py.fleet.problem import FleetError, file_problem
 from charts_py.fleet.shared_clusters import attach_neighbors, cluster_problems
 from charts_py.fleet.yaml_reader import MAX_FILE_BYTES, read_yaml
 
@@ -44,7 +45,7 @@ def read_sources(location: Path) -> tuple[FleetSource, ...]:
     return sources
 
 
-def read_for_environment(directory: Path, name: str) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
+def read_for_environment(directory: Path, name: str) -> tuple[tuple[FleetSource, ...], tuple[Finding, ...]]:
     """Read a fleet of which only the environment `name` has to be valid.
 
     Returns:
@@ -56,7 +57,7 @@ def read_for_environment(directory: Path, name: str) -> tuple[tuple[FleetSource,
     sources, problems = _read_all(directory)
     fleet_file = directory / f"{name}{SUFFIX}"
     used = (fleet_file, directory / MANIFESTS_DIR / name, directory / MANIFESTS_DIR / ALL_ENVIRONMENTS)
-    blocking = [each for each in problems if any(map(Path(each.file).is_relative_to, used))]
+    blocking = [each for each in problems if any(map(Path(each.location.file).is_relative_to, used))]
     blocking += [problem for problem in problems if _is_team_file_of(problem, directory, name)]
     if blocking:
         raise FleetError(blocking)
@@ -68,26 +69,26 @@ def read_for_environment(directory: Path, name: str) -> tuple[tuple[FleetSource,
     return sources, problems
 
 
-def _is_team_file_of(problem: Problem, directory: Path, environment: str) -> bool:
+def _is_team_file_of(problem: Finding, directory: Path, environment: str) -> bool:
     """Return whether an invalid image or override file can affect an environment, as a misnamed one can."""
-    file = Path(problem.file)
+    file = Path(problem.location.file)
     is_other = file.stem != environment and path_checks.is_file(directory / f"{file.stem}{SUFFIX}")
     return not is_other and any(file.is_relative_to(directory / name) for name in (IMAGES_DIR, OVERRIDES_DIR))
 
 
-def _read_all(location: Path) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
-    problems: list[Problem] = []
+def _read_all(location: Path) -> tuple[tuple[FleetSource, ...], tuple[Finding, ...]]:
+    problems: list[Finding] = []
     try:
         sources = _read_valid(location, problems)
     except OSError as error:
         # Nothing is known about the inputs behind this path, so no environment is valid.
         unreadable = file_problem(Path(error.filename or location), f"cannot be read: {error.strerror}")
-        is_reported = any(problem.file == unreadable.file for problem in problems)
+        is_reported = any(problem.location.file == unreadable.location.file for problem in problems)
         raise FleetError(problems if is_reported else [*problems, unreadable]) from error
     return tuple(sources), tuple(problems)
 
 
-def _read_valid(location: Path, problems: list[Problem]) -> list[FleetSource]:
+def _read_valid(location: Path, problems: list[Finding]) -> list[FleetSource]:
     sources: list[FleetSource] = []
     for file in _find_fleet_files(location, problems):
         checked = _read_file(file)
@@ -106,7 +107,7 @@ def _read_valid(location: Path, problems: list[Problem]) -> list[FleetSource]:
     return sources
 
 
-def _unreachable_inputs(fleet: Path) -> Iterator[Problem]:
+def _unreachable_inputs(fleet: Path) -> Iterator[Finding]:
     """Report broken symlinks in place of optional inputs, which would otherwise count as deleted."""
     app_directory = fleet / _APP.parent.name
     for path in (fleet / IMAGES_DIR, fleet / OVERRIDES_DIR, app_directory, app_directory / _APP.name):
@@ -114,7 +115,7 @@ def _unreachable_inputs(fleet: Path) -> Iterator[Problem]:
             yield file_problem(path, BROKEN_SYMLINK)
 
 
-def _find_fleet_files(location: Path, problems: list[Problem]) -> Iterator[Path]:
+def _find_fleet_files(location: Path, problems: list[Finding]) -> Iterator[Path]:
     if not path_checks.is_dir(location):
         if path_checks.exists(location):
             yield location
@@ -153,7 +154,7 @@ def _find_fleet_files(location: Path, problems: list[Problem]) -> Iterator[Path]
     yield from files
 
 
-def _read_file(file: Path) -> FleetSource | tuple[Problem, ...]:
+def _read_file(file: Path) -> FleetSource | tuple[Finding, ...]:
     try:
         if not stat.S_ISREG(file.stat().st_mode):  # reading a named pipe would block
             return (file_problem(file, "not a regular file"),)

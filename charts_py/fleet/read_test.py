@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 
-from charts_py.fleet.problem import FleetError
+from charts_py.fleet.problem import FleetError, headline
 from charts_py.fleet.read import read_fleet
 from charts_py.fleet.yaml_reader import MAX_FILE_BYTES
 
@@ -17,7 +17,7 @@ def write(directory: Path, name: str, regions: str = "[{name: a}]", extra: str =
 def error_headlines(location: Path, directory: Path) -> list[str]:
     with pytest.raises(FleetError) as error:
         read_fleet(location)
-    return [problem.headline().replace(f"{directory.as_posix()}/", "") for problem in error.value.problems]
+    return [headline(problem).replace(f"{directory.as_posix()}/", "") for problem in error.value.problems]
 
 
 def test_directory_yields_environments_sorted_by_name(tmp_path: Path) -> None:

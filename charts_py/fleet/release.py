@@ -6,13 +6,14 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
 from charts_py.contract.accessors import mapping
+from charts_py.contract.finding import Finding
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.settings.images import IMAGES
 from charts_py.contract.supported_versions import is_unsupported, unsupported_message
 from charts_py.contract.version import VERSION
 from charts_py.fleet.check import FleetSource
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError
 from charts_py.inputs.positions import KeyPath
 
 
@@ -96,7 +97,7 @@ def release_values(file: FleetSource, release: PlatformRelease) -> dict[KeyPath,
     return updates
 
 
-def _stale_region_pins(file: FleetSource, release: PlatformRelease) -> Iterator[Problem]:
+def _stale_region_pins(file: FleetSource, release: PlatformRelease) -> Iterator[Finding]:
     """Report regions whose own digests would run an old build under the new version."""
     for position, region in enumerate(file.root.value["regions"]):
         for image, key in IMAGES.items():

@@ -3,6 +3,7 @@ import pytest
 from charts_py.contract.region import Region
 from charts_py.contract.settings.databases import Postgresql
 from charts_py.fleet.check import FleetSource, check_document
+from charts_py.fleet.problem import headline
 from charts_py.fleet.python_region import RegionError, validate_region
 from charts_py.fleet.yaml_reader import read_yaml
 
@@ -15,7 +16,7 @@ def check(text):
 
 
 def headlines(text):
-    return [problem.headline() for problem in check(text)]
+    return [headline(problem) for problem in check(text)]
 
 
 @pytest.mark.parametrize("extra", ["", "version: 3.0.0\nimages: {registry: example.com/team}\n"])

@@ -6,13 +6,14 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final
 
+from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.schema import patterns
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.schema.validator import Violation, iter_violations
 from charts_py.contract.settings import backup_schedules, rates
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.fleet.fleet_schema import fleet_file_schema
-from charts_py.fleet.problem import Problem, SourceFile, quoted
+from charts_py.fleet.problem import SourceFile, quoted
 from charts_py.fleet.suggestions import closest_match, spelling_hint
 from charts_py.inputs.positions import KeyPath, Mark, Node
 
@@ -32,14 +33,14 @@ misspelled, but something else entirely.
 
 def find_schema_problems(
     root: Node, source: SourceFile, other_schema: dict[str, Any] | None = None
-) -> tuple[Problem, ...]:
+) -> tuple[Finding, ...]:
     """Return one problem for each key or value that violates the schema, by default that of a fleet file."""
     schema = other_schema or fleet_file_schema()
     value = root.value if other_schema else _without_unset(root.value, schema)
-    problems: dict[tuple[KeyPath, Mark], Problem] = {}
+    problems: dict[tuple[KeyPath, Cause], Finding] = {}
     for violation in iter_violations(schema, value):
         for problem in _violation_problems(violation, root, source):
-            problems.setdefault((problem.path, Mark(problem.line or 0, problem.column or 0)), problem)
+            problems.setdefault((problem.keys, problem.location), problem)
     return tuple(problems.values())
 
 
@@ -81,7 +82,7 @@ def describe_node(node: Node) -> str:
     return f"{'' if isinstance(node.value, bool) else 'the number '}{node.raw or node.value}"
 
 
-def _violation_problems(violation: Violation, root: Node, source: SourceFile) -> Iterator[Problem]:
+def _violation_problems(violation: Violation, root: Node, source: SourceFile) -> Iterator[Finding]:
     path, schema = violation.path, violation.schema
     entry = root.find(path)
     node = root if entry is None else entry.node
@@ -142,7 +143,7 @@ def _violation_problems(violation: Violation, root: Node, source: SourceFile) ->
             )
 
 
-def _wrong_type_problem(node: Node, path: KeyPath, schema: dict[str, Any], source: SourceFile) -> Problem:
+def _wrong_type_problem(node: Node, path: KeyPath, schema: dict[str, Any], source: SourceFile) -> Finding:
     expected_type = schema["type"]
     allowed = tuple(str(choice) for choice in schema.get("enum", ()))
     message = f"must be {_TYPE_NAMES[expected_type]}"

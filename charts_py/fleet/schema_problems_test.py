@@ -6,6 +6,7 @@ import pytest
 
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet.fleet_schema import fleet_file_schema
+from charts_py.fleet.problem import headline
 from charts_py.fleet.schema_problems import describe_pattern, find_schema_problems
 from charts_py.fleet.yaml_reader import read_yaml
 
@@ -15,7 +16,7 @@ VALID_FILE = b"environment: lab\nversion: 3.0.0\nregions: [{name: a}]\n"
 def messages(text: bytes) -> list[str]:
     document = read_yaml(text, "lab.yaml")
     assert document.root is not None
-    return [problem.headline() for problem in find_schema_problems(document.root, document.source)]
+    return [headline(problem) for problem in find_schema_problems(document.root, document.source)]
 
 
 def test_mapping_with_many_unknown_keys_gets_no_suggestions() -> None:

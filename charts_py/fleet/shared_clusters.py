@@ -10,9 +10,9 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from charts_py.contract.accessors import mapping, value_at
+from charts_py.contract.finding import Finding
 from charts_py.contract.region import Region
 from charts_py.fleet.check import FleetSource
-from charts_py.fleet.problem import Problem
 from charts_py.fleet.runtime_rules import add_on_findings
 
 
@@ -53,8 +53,8 @@ def attach_neighbors(sources: Sequence[FleetSource]) -> list[FleetSource]:
     return result
 
 
-def cluster_problems(sources: Sequence[FleetSource]) -> list[Problem]:
-    problems: list[Problem] = []
+def cluster_problems(sources: Sequence[FleetSource]) -> list[Finding]:
+    problems: list[Finding] = []
     for members in hub_clusters(sources).values():
         problems += _unintended_sharing(members) or _second_runtimes(members)
         if len(members) == 1:  # Only synth knows which add-ons a neighbor's runtime installs.
@@ -63,7 +63,7 @@ def cluster_problems(sources: Sequence[FleetSource]) -> list[Problem]:
     return list(dict.fromkeys(problems))
 
 
-def _unintended_sharing(members: Sequence[HubRegion]) -> list[Problem]:
+def _unintended_sharing(members: Sequence[HubRegion]) -> list[Finding]:
     """Report regions that only have the same name. A copied fleet file must not deploy to production."""
     unnamed = [member for member in members if not value_at(member.entry, "cluster")]
 
@@ -79,7 +79,7 @@ def _unintended_sharing(members: Sequence[HubRegion]) -> list[Problem]:
     return problems
 
 
-def _second_runtimes(members: Sequence[HubRegion]) -> list[Problem]:
+def _second_runtimes(members: Sequence[HubRegion]) -> list[Finding]:
     with_runtime = [member for member in members if member.region.runtime]
 
     problems = []
@@ -93,7 +93,7 @@ def _second_runtimes(members: Sequence[HubRegion]) -> list[Problem]:
     return problems
 
 
-def missing_add_ons(member: HubRegion, available: Collection[str]) -> Iterator[Problem]:
+def missing_add_ons(member: HubRegion, available: Collection[str]) -> Iterator[Finding]:
     """Report each add-on that needs another one, which is neither listed nor `available` in the cluster."""
     if member.region.runtime:
         return
@@ -102,7 +102,7 @@ def missing_add_ons(member: HubRegion, available: Collection[str]) -> Iterator[P
         yield member.file.problem(finding.path, finding.message)
 
 
-def _cluster_problem(member: HubRegion, message: str) -> Problem:
+def _cluster_problem(member: HubRegion, message: str) -> Finding:
     file, region = member
     key = "cluster" if value_at(member.entry, "cluster") else "name"
     mark = file.root.mark_of(("regions", region.position, key))

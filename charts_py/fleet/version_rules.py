@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.region import Region
 from charts_py.contract.settings.images import IMAGES
 from charts_py.contract.supported_versions import is_unsupported, is_unsupported_tag, unsupported_message
 from charts_py.contract.version import VERSION
 from charts_py.fleet.check import FleetSource
-from charts_py.fleet.problem import Problem
 from charts_py.fleet.settings_rules import BrokenRule
 from charts_py.inputs.positions import KeyPath
 
@@ -20,9 +20,9 @@ def version_findings(region: Region) -> Iterator[BrokenRule]:
         yield BrokenRule(path, f"{unsupported_message(subject)}; set it to {VERSION}")
 
 
-def version_problems(files: Iterable[FleetSource]) -> list[Problem]:
+def version_problems(files: Iterable[FleetSource]) -> list[Finding]:
     """Like `version_findings`, at the lines of the fleet files. A value that regions share appears once."""
-    problems: dict[tuple[str, KeyPath], Problem] = {}
+    problems: dict[tuple[str, KeyPath], Finding] = {}
     for file in files:
         for region in file.environment.regions:
             for path, subject in _unsupported_settings(region):

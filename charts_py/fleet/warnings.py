@@ -18,6 +18,7 @@ from charts_py.contract import names
 from charts_py.contract.accessors import mapping
 from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.clouds import LOAD_BALANCER_GUIDE
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.region import Region
@@ -26,7 +27,6 @@ from charts_py.contract.settings.images import IMAGES
 from charts_py.contract.third_party import known_kubernetes
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.merge import pinned_version, setting_path
-from charts_py.fleet.problem import Problem
 from charts_py.inputs.positions import KeyPath
 
 _ANY_ADDRESS: Final = "0.0.0.0/0"
@@ -34,7 +34,7 @@ _ANY_ADDRESS: Final = "0.0.0.0/0"
 
 def unpinned_warnings(
     sources: Iterable[FleetSource], images_of: Callable[[Region], Iterable[str]]
-) -> Iterator[Problem]:
+) -> Iterator[Finding]:
     """Yield one warning for each version that runs by tag because the file pins another version.
 
     `images_of` returns the container images in the generated manifests of a region.
@@ -64,7 +64,7 @@ def unpinned_warnings(
 
 def trust_warnings(
     sources: Iterable[FleetSource], is_self_signed: Callable[[Region], bool]
-) -> Iterator[Problem]:
+) -> Iterator[Finding]:
     """Yield one warning for each file in which regions exchange data but have separate self-signed CAs.
 
     This is not an error, because everything else in those regions works. `is_self_signed` reads the
@@ -88,7 +88,7 @@ def _names(regions: Iterable[Region]) -> str:
     return ", ".join(region.name for region in regions)
 
 
-def _at_setting(file: FleetSource, region: Region, setting: tuple[str, ...], message: str) -> Problem:
+def _at_setting(file: FleetSource, region: Region, setting: tuple[str, ...], message: str) -> Finding:
     return file.problem(setting_path(file.root, region.position, setting), message)
 
 
@@ -102,7 +102,7 @@ class StoreFacts:
 
 def min_age_warnings(
     sources: Iterable[FleetSource], store_of: Callable[[Region], StoreFacts]
-) -> Iterator[Problem]:
+) -> Iterator[Finding]:
     """Yield warnings for replica stores that receive VMs, and may not have room for their minimum age."""
     for file in sources:
         with_full_copies = []
@@ -114,7 +114,7 @@ def min_age_warnings(
             yield _full_copies(file, with_full_copies, store_of(with_full_copies[0]).min_age_hours or 0)
 
 
-def _full_copies(file: FleetSource, regions: Sequence[Region], hours: int) -> Problem:
+def _full_copies(file: FleetSource, regions: Sequence[Region], hours: int) -> Finding:
     message = (
         f"xfs has no effect in {_names(regions)}, where the replica store uses the cluster's default "
         f"StorageClass. If that is not XFS or Btrfs, store.history.minAgeHours retains {hours * 60} full "
@@ -124,7 +124,7 @@ def _full_copies(file: FleetSource, regions: Sequence[Region], hours: int) -> Pr
     return _at_setting(file, regions[0], ("store", "fileSystem"), message)
 
 
-def private_balancer_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+def private_balancer_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
     """Yield one warning for each file with a load balancer that is private only if it started that way."""
     for file in sources:
         regions = [region for region in file.environment.regions if _may_be_public(region)]
@@ -154,7 +154,7 @@ class _Sender:
     path: KeyPath
 
 
-def open_gateway_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+def open_gateway_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
     """Yield a warning for each sender without CIDRs in a file in which other senders list theirs.
 
     Such a sender opens the gateways of its receivers to every address. A file without any CIDRs relies on
@@ -193,7 +193,7 @@ def _senders_without_cidrs(file: FleetSource, receiver: Region) -> Iterator[_Sen
             yield _Sender(name=f"host {host.name}", setting="cidrs", path=(*hosts_path, position, "name"))
 
 
-def prometheus_volume_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+def prometheus_volume_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
     """Yield one warning for each file whose Prometheus add-on has no storage setting.
 
     NovaCron cannot add a volume itself, because its StorageClasses are synced after the add-ons.
@@ -214,7 +214,7 @@ def _lacks_prometheus_storage(region: Region) -> bool:
     return values is not None and "storageSpec" not in mapping(values, "prometheus", "prometheusSpec")
 
 
-def monitoring_replica_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+def monitoring_replica_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
     """Yield one warning for each file with a region that would survive a lost node but not report it.
 
     NovaCron does not add the pods itself, because that would add a volume or restart a pod that has none.
@@ -243,7 +243,7 @@ def _has_default_monitoring_replicas(region: Region) -> bool:
     return False
 
 
-def monitoring_budget_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+def monitoring_budget_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
     """Yield a warning for each monitoring server whose PodDisruptionBudget protects its only pod."""
     for file in sources:
         for name in ("prometheus", "alertmanager"):
@@ -276,7 +276,7 @@ def _monitoring_values(region: Region) -> Mapping[str, Any] | None:
     return mapping(add_on.values, "kube-prometheus-stack") if add_on.managed else None
 
 
-def certificate_right_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+def certificate_right_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
     """Yield a warning for each `consensus.rights` entry that names a certificate where only meshes use it."""
     for file in sources:
         by_list: dict[KeyPath, list[Region]] = {}
@@ -298,7 +298,7 @@ def certificate_right_warnings(sources: Iterable[FleetSource]) -> Iterator[Probl
 
 def unknown_chart_warnings(
     sources: Iterable[FleetSource], charts: Mapping[str, Collection[str]]
-) -> Iterator[Problem]:
+) -> Iterator[Finding]:
     """Yield a warning for each key of `checks.charts` that names no chart in any region of its file.
 
     `charts` has the charts of each region that was built, by the region's path.
@@ -319,7 +319,7 @@ def unknown_chart_warnings(
 
 def kubernetes_warnings(
     sources: Iterable[FleetSource], unsupported_charts: Callable[[Region], Iterable[str]]
-) -> Iterator[Problem]:
+) -> Iterator[Finding]:
     """Yield warnings for each version in a file that NovaCron's schemas or the add-ons do not support."""
     for file in sources:
         for version, regions in group_by(file.environment.regions, lambda region: region.kubernetes).items():
@@ -343,7 +343,7 @@ def newer_kubernetes_message(version: str) -> str:
     )
 
 
-def context_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+def context_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
     """Yield a warning for each region whose kubeconfig context is a guess, or contradicts another one."""
     sources = list(sources)
     yield from _context_conflicts(sources)
@@ -358,7 +358,7 @@ def context_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
                 yield file.problem(("regions", region.position, "cluster"), message)
 
 
-def _context_conflicts(sources: Sequence[FleetSource]) -> Iterator[Problem]:
+def _context_conflicts(sources: Sequence[FleetSource]) -> Iterator[Finding]:
     hub = next(filter(None, (file.environment.argocd.context for file in sources)), None)
     owners: dict[str, Region] = {}
     for file in sources:
@@ -384,7 +384,7 @@ def _context_conflicts(sources: Sequence[FleetSource]) -> Iterator[Problem]:
                     yield file.problem(path, message)
 
 
-def gitlab_url_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+def gitlab_url_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
     """Yield a warning for each HTTP URL without `.git` whose host name contains `gitlab`."""
     for file in sources:
         url = (file.environment.argocd.repo_url or "").rstrip("/")

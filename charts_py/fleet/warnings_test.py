@@ -27,7 +27,7 @@ def ca_warnings(tmp_path: Path, one: str, other: str, defaults: str = "") -> lis
     problems = trust_warnings(
         read_sources(file), lambda region: region.security.certificates == "self-signed"
     )
-    return [(problem.message, problem.line) for problem in problems]
+    return [(problem.message, problem.location.line) for problem in problems]
 
 
 def test_regions_with_shared_ca_cause_no_warning(tmp_path: Path) -> None:
@@ -72,7 +72,7 @@ def test_prometheus_add_on_is_reported_until_its_storage_is_decided(tmp_path, ad
         "environment: lab\nversion: 3.1.0\nargocd: {mode: hub, repoURL: 'https://git.example/fleet.git'}\n"
         f"regions:\n  - {{name: one, monitoring: {{prometheus: true}}, addOns: {add_ons}}}\n"
     )
-    assert [problem.line for problem in prometheus_volume_warnings(read_sources(file))] == lines
+    assert [problem.location.line for problem in prometheus_volume_warnings(read_sources(file))] == lines
 
 
 def stack(prometheus: str, alertmanager: str) -> str:
@@ -103,7 +103,7 @@ def test_redundant_region_is_reported_until_its_monitoring_replicas_are_decided(
         f"regions:\n  - {{name: one, monitoring: {{prometheus: true}}, addOns: {add_ons}, "
         f"dwcp: {{acp: {{nodes: {members}}}}}}}\n"
     )
-    assert [problem.line for problem in monitoring_replica_warnings(read_sources(file))] == lines
+    assert [problem.location.line for problem in monitoring_replica_warnings(read_sources(file))] == lines
 
 
 @pytest.mark.parametrize(
@@ -122,7 +122,7 @@ def test_gitlab_http_url_without_git_suffix_is_reported(tmp_path, url, lines):
         f"environment: lab\nversion: 3.1.0\nargocd: {{mode: hub, repoURL: '{url}'}}\n"
         "regions: [{name: one}]\n"
     )
-    assert [problem.line for problem in gitlab_url_warnings(read_sources(file))] == lines
+    assert [problem.location.line for problem in gitlab_url_warnings(read_sources(file))] == lines
 
 
 @pytest.mark.parametrize("name", ["prometheus", "alertmanager"])
@@ -166,7 +166,7 @@ def test_certificate_entry_is_reported_if_only_meshes_use_it(tmp_path, entry, se
         f"  consensus:\n    rights:\n      - {{{entry}}}\n"
         f"regions: [{{name: one}}, {{name: two, serviceMesh: {{enabled: {second_has_mesh}}}}}]\n"
     )
-    assert [problem.line for problem in certificate_right_warnings(read_sources(file))] == lines
+    assert [problem.location.line for problem in certificate_right_warnings(read_sources(file))] == lines
 
 
 OPEN = "network: {dwcpEndpoint: 'NAME.example:8888'}"
@@ -206,6 +206,6 @@ def test_sender_without_cidrs_is_named_with_its_line_if_others_list_theirs(
     problems = open_gateway_warnings(read_sources(file))
 
     for problem, (line, sender, receivers, setting) in zip(problems, expected, strict=True):
-        assert problem.line == line
+        assert problem.location.line == line
         assert problem.message.startswith(f"{sender} lists no source networks")
         assert f" in {receivers} admit every address. Set its {setting} to" in problem.message

@@ -15,8 +15,9 @@ from typing import Any, Final, NamedTuple, NoReturn
 import yaml
 
 from charts_py.contract import accessors
+from charts_py.contract.finding import Finding
 from charts_py.contract.schema.yaml_scalar import resolve_scalar
-from charts_py.fleet.problem import Problem, SourceFile, quoted
+from charts_py.fleet.problem import SourceFile, file_problem, quoted
 from charts_py.inputs.positions import Entry, KeyPath, Mark, Node
 from charts_py.inputs.text import decode_text
 from charts_py.inputs.yaml_document import merged_entries
@@ -47,7 +48,7 @@ class YamlDocument:
     source: SourceFile
     root: Node | None
     """None if nothing could be parsed."""
-    problems: tuple[Problem, ...]
+    problems: tuple[Finding, ...]
     """Errors in the YAML itself, as opposed to the settings."""
 
     @property
@@ -80,7 +81,7 @@ def read_yaml(data: bytes, file: str) -> YamlDocument:
 
 
 def _rejected_document(source: SourceFile, message: str) -> YamlDocument:
-    return YamlDocument(source=source, root=None, problems=(Problem(file=source.file, message=message),))
+    return YamlDocument(source=source, root=None, problems=(file_problem(source.file, message),))
 
 
 class _StopReadingError(Exception):
@@ -100,7 +101,7 @@ class _Reader:
 
     source: SourceFile
     parser: Any
-    problems: list[Problem] = field(default_factory=list)
+    problems: list[Finding] = field(default_factory=list)
     anchors: dict[str, _Anchor] = field(default_factory=dict)
     started_anchors: set[str | None] = field(default_factory=set)
     root: Node | None = None

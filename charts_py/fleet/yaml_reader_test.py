@@ -2,6 +2,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from charts_py.fleet.problem import headline, with_excerpt
 from charts_py.fleet.yaml_reader import MAX_DEPTH, MAX_FILE_BYTES, MAX_VALUES, YamlDocument, read_yaml
 from charts_py.inputs.positions import Mark
 
@@ -11,7 +12,7 @@ def read(text: str | bytes) -> YamlDocument:
 
 
 def headlines(text: str | bytes) -> list[str]:
-    return [problem.headline() for problem in read(text).problems]
+    return [headline(problem) for problem in read(text).problems]
 
 
 def marks_at(document: YamlDocument, *path: str | int) -> tuple[Mark, Mark]:
@@ -199,4 +200,4 @@ def test_arbitrary_yaml_like_text_yields_document_or_problems(text: str) -> None
     document = read(text)
     assert document.root is not None or document.problems
     for problem in document.problems:
-        problem.render()
+        with_excerpt(problem)

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from charts_py.causes.app_sources import Line
-from charts_py.contract.finding import called_from
+from charts_py.contract.finding import Finding, called_from
 from charts_py.contract.region import Region
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError, file_problem
 
 
 class AppError(FleetError):
     """The user's app failed. `region` is None if it failed before any region was built."""
 
-    def __init__(self, problems: Iterable[Problem], region: Region | None) -> None:
+    def __init__(self, problems: Iterable[Finding], region: Region | None) -> None:
         super().__init__(problems)
         self.region = region
 
@@ -25,5 +25,5 @@ class AppError(FleetError):
         if region:
             headline += f" (region {region.path})"
 
-        problem = Problem(file=line.file, line=line.number, column=1, message=headline + newline + details)
+        problem = file_problem(line.file, headline + newline + details, line=line.number, column=1)
         return cls([problem], region)

@@ -12,6 +12,7 @@ from functools import cache
 from itertools import takewhile
 from typing import Any, Final, NamedTuple
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP
@@ -27,7 +28,6 @@ from charts_py.contract.schema.setting import (
 from charts_py.contract.settings.environment import FleetFile
 from charts_py.contract.settings.images import IMAGES
 from charts_py.fleet.check import FleetSource
-from charts_py.fleet.problem import Problem
 from charts_py.inputs.positions import KeyPath, Node
 from charts_py.resources.argocd.add_ons import installed_add_ons
 from charts_py.synth.condition_checks import Use, is_met
@@ -64,14 +64,14 @@ class _Ignored(NamedTuple):
     message: str
 
 
-def ignored_setting_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+def ignored_setting_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
     for file in sources:
         for path, message in _messages(file).items():
             if entry := file.root.find(path):
                 yield file.source.problem(entry.mark, path, message)
 
 
-def unread_values_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+def unread_values_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
     """Warn about `values` in a repository without an app."""
     message = (
         f"this setting has no effect, because only an app reads it and {APP} does not exist. "

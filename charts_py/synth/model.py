@@ -14,7 +14,6 @@ if TYPE_CHECKING:
     from charts_py.charts.manifests import HelmCall
     from charts_py.contract.finding import Finding
     from charts_py.contract.settings.waiver import Waiver
-    from charts_py.fleet.problem import Problem
     from charts_py.output.write_plan import Difference, WritePlan
 
 PlanReviewer = Callable[[Path, Sequence["WritePlan"]], list[str]]
@@ -60,7 +59,7 @@ class SynthResult:
     """Whether the findings prevented all writes. Findings about environments other than the requested one do
     not.
     """
-    unusable: list[Problem] = field(default_factory=list)
+    unusable: list[Finding] = field(default_factory=list)
     """The problems in the fleet files of environments other than the requested one."""
     differences: list[Difference] = field(default_factory=list)
     """What a normal run would change. Only set with `check_only`."""

@@ -13,12 +13,13 @@ from typing import Final
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.deletion_protection import lacks_prune_option
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import is_moved_copy
 from charts_py.contract.supported_versions import is_unsupported, is_unsupported_image, unsupported_message
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.override_files import override_problem
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError, headline
 from charts_py.inputs import git
 from charts_py.output.file_names import identity_of_file
 from charts_py.resources.argocd.deployed import Deployed
@@ -35,7 +36,7 @@ _RUNTIME_WORKLOADS: Final = frozenset(
 class OverrideError(FleetError):
     """An override of one environment is invalid."""
 
-    def __init__(self, environment: str, problem: Problem) -> None:
+    def __init__(self, environment: str, problem: Finding) -> None:
         super().__init__([problem])
         self.environment = environment
 
@@ -152,7 +153,7 @@ class Overrides:
                 raise error
             # A shallow CI checkout must not fail every team's pull requests. The run that generated the
             # committed Application has validated the commit, and its grants are carried forward.
-            self.warnings.add(f"an override was not validated: {error.problems[0].headline()}")
+            self.warnings.add(f"an override was not validated: {headline(error.problems[0])}")
             return PinnedContent(application=committed.definition)
 
         version = read_commit(self._root, commit)
@@ -165,7 +166,7 @@ class Overrides:
         environment = layer.region.environment
         return OverrideError(environment, self._problem(environment, layer.name, layer.region.name, message))
 
-    def _problem(self, environment: str, layer: str, region: str, message: str) -> Problem:
+    def _problem(self, environment: str, layer: str, region: str, message: str) -> Finding:
         return override_problem(self._sources[environment], layer, region, message)
 
 

@@ -162,9 +162,7 @@ def region_findings(
     own_objects = user_objects(region) | built.created
     if findings and region.runtime and not _has_core_workloads(built):
         findings = [
-            finding
-            if finding.object in own_objects
-            else replace(finding, problem=f"{finding.message} {_NO_RUNTIME}", fix="")
+            finding if finding.object in own_objects else finding.with_remark(_NO_RUNTIME)
             for finding in findings
         ]
     return severity.assign_severity(findings, region.checks, own_objects)

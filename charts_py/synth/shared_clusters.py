@@ -17,7 +17,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.repository import GENERATED
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.merge import setting_path
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError
 from charts_py.fleet.shared_clusters import HubRegion, hub_clusters, missing_add_ons
 from charts_py.generated_files.git_tree import WorkingTree
 from charts_py.resources.additions import user_objects
@@ -134,7 +134,7 @@ def _duplicates(region: Region, own: set[ObjectId], neighbors: NeighborObjects) 
 
 def check_shared_add_ons(sources: Sequence[FleetSource]) -> None:
     """Raise FleetError if a shared cluster would get an add-on twice, or lacks one that another one needs."""
-    problems: list[Problem] = []
+    problems: list[Finding] = []
     for members in hub_clusters(sources).values():
         if len(members) == 1:
             continue
@@ -149,7 +149,7 @@ def check_shared_add_ons(sources: Sequence[FleetSource]) -> None:
         raise FleetError(problems)
 
 
-def _repeated_add_ons(members: Sequence[HubRegion]) -> Iterator[Problem]:
+def _repeated_add_ons(members: Sequence[HubRegion]) -> Iterator[Finding]:
     owners: dict[str, HubRegion] = {}
     for member in members:
         for key in installed_add_ons(member.region):
@@ -158,13 +158,13 @@ def _repeated_add_ons(members: Sequence[HubRegion]) -> Iterator[Problem]:
                 continue
             first = _add_on_problem(owner, key, "")
             message = (
-                f"{owner.region.path} ({first.file}:{first.line}) also installs {key} in cluster "
+                f"{owner.region.path} ({first.location.file}:{first.location.line}) also installs {key} in cluster "
                 f"{owner.region.cluster}; remove it from one of the environments, or set `managed: false`"
             )
             yield _add_on_problem(member, key, message)
 
 
-def _add_on_problem(member: HubRegion, key: str, message: str) -> Problem:
+def _add_on_problem(member: HubRegion, key: str, message: str) -> Finding:
     file, region = member
     path = setting_path(file.root, region.position, ("addOns", key))
     if file.root.find(path) is None:  # The runtime's add-ons need not be listed.

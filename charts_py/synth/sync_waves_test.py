@@ -24,7 +24,7 @@ def order(objects, *dependencies, region=REGION):
     """Return the wave of each object that has one by path, and the messages of the problems."""
     ordering = with_sync_waves(region, objects, dependencies)
     waves = {item.path: item.manifest["metadata"]["annotations"].get(SYNC_WAVE) for item in ordering.objects}
-    messages = [message for _, _, message in ordering.problems]
+    messages = [finding.message for finding in ordering.problems]
     return {path: int(wave) for path, wave in waves.items() if wave is not None}, messages
 
 

@@ -21,7 +21,7 @@ from charts_py.fleet.copied_values import copied_value_warnings
 from charts_py.fleet.databases.problems import database_warnings
 from charts_py.fleet.empty_keys import empty_key_warnings
 from charts_py.fleet.generation_rules import generation_problems
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError, headline
 from charts_py.fleet.read import read_for_environment, read_sources
 from charts_py.generated_files.override_change import validation_date
 from charts_py.inputs.git import path_in_git_repository
@@ -148,7 +148,7 @@ def _with_argocd_folder(environment: Environment, root: Path) -> Environment:
 
 def _read_supported(
     fleet: Path, environment: str | None
-) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
+) -> tuple[tuple[FleetSource, ...], tuple[Finding, ...]]:
     """Return the environments that can be generated, and the problems of the others.
 
     Only a run for one environment tolerates problems, and only in the others.
@@ -171,9 +171,9 @@ def _build(
     committed: Committed,
     overrides: Overrides,
     session: BuildSession,
-) -> tuple[Tree, list[Problem]]:
+) -> tuple[Tree, list[Finding]]:
     """Build the tree. With `--environment`, leave out any other environment whose app or override fails."""
-    problems: list[Problem] = []
+    problems: list[Finding] = []
     while True:
         try:
             return build_tree(
@@ -312,7 +312,7 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
     ]
     lines = unpinned_chart_warnings(request.root, tree.unpinned_releases)
     lines += [warning for build in tree.builds.values() for warning in build.app_warnings]
-    lines += [problem.headline() for problem in problems]
+    lines += [headline(problem) for problem in problems]
     for source in sources:
         lines += expiry_warnings(source.environment, request.today)
     return lines

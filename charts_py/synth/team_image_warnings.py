@@ -5,23 +5,23 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import GENERATED
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.image_files import REGIONS_KEY, ImageFile, read_image_files
-from charts_py.fleet.problem import Problem
 from charts_py.inputs.documents import parse_objects
 from charts_py.resources.team_images import container_images
 
 
 def team_image_warnings(
     fleet: Path, sources: Sequence[FleetSource], outputs: Mapping[str, Mapping[str, bytes]]
-) -> list[Problem]:
+) -> list[Finding]:
     """Return the warnings for all image files. `outputs` has the generated files of each directory."""
     environments = {source.environment.name: source for source in sources}
-    warnings: list[Problem] = []
+    warnings: list[Finding] = []
     for file in read_image_files(fleet)[0]:
         if file.environment not in environments:
             continue
@@ -40,7 +40,7 @@ def team_image_warnings(
     return list(dict.fromkeys(warnings))
 
 
-def _discarded_tags(file: ImageFile, source: FleetSource, region: Region) -> Iterator[Problem]:
+def _discarded_tags(file: ImageFile, source: FleetSource, region: Region) -> Iterator[Finding]:
     """Report the tags in custom manifests that the file replaces.
 
     The objects of an app are not checked, because the default tag of a Helm chart cannot be removed.
@@ -64,7 +64,7 @@ def _discarded_tags(file: ImageFile, source: FleetSource, region: Region) -> Ite
             )
 
 
-def _overridden_entries(file: ImageFile, region: Region, contents: Sequence[bytes]) -> Iterator[Problem]:
+def _overridden_entries(file: ImageFile, region: Region, contents: Sequence[bytes]) -> Iterator[Finding]:
     """Report the generated containers that run another build than their entry, which a patch can cause."""
     if not region.patches:
         return
@@ -83,7 +83,7 @@ def _overridden_entries(file: ImageFile, region: Region, contents: Sequence[byte
                     )
 
 
-def _unused_entries(file: ImageFile, contents: Mapping[str, Sequence[bytes]]) -> Iterator[Problem]:
+def _unused_entries(file: ImageFile, contents: Mapping[str, Sequence[bytes]]) -> Iterator[Finding]:
     def is_used(reference: str, region: str) -> bool:
         return any(reference.encode() in content for content in contents.get(region, ()))
 

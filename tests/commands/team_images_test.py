@@ -91,7 +91,7 @@ def test_invalid_or_misplaced_file_blocks_its_environment(fleet, path, text, mes
 def test_invalid_file_of_another_environment_does_not_block(fleet):
     write(fleet, STAGING, "web: [\n")
     _, problems = read_for_environment(fleet.root / "fleet", "production")
-    assert [problem.file.endswith(STAGING) for problem in problems] == [True]
+    assert [problem.location.file.endswith(STAGING) for problem in problems] == [True]
 
 
 def test_promotion_of_one_namespace_changes_only_its_file(fleet):

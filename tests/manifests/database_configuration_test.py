@@ -96,4 +96,4 @@ def test_postgresql_parameter_in_another_case_is_not_set_twice():
 def test_parameter_that_would_break_the_database_is_rejected_with_its_line(setting, message):
     (problem,) = checked(f"  {setting}\n")
     assert message in problem.message
-    assert problem.line == 5
+    assert problem.location.line == 5

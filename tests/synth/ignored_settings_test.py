@@ -5,7 +5,7 @@ import pytest
 from charts_py.contract.clouds import CLOUDS
 from charts_py.contract.version import VERSION
 from charts_py.fleet.empty_keys import empty_key_warnings
-from charts_py.fleet.problem import format_path
+from charts_py.fleet.problem import format_path, headline
 from charts_py.fleet.read import read_sources
 from charts_py.starter.files import starter_files
 from charts_py.starter.target import Target
@@ -24,14 +24,14 @@ def warnings(tmp_path):
             f"environment: lab\nversion: {VERSION}\n{top}\ndefaults: {{{defaults}}}\n"
             f"regions:\n- {{name: east, {east}}}\n- {{name: west, {west}}}\n"
         )
-        return {format_path(each.path): each for each in ignored_setting_warnings(read_sources(file))}
+        return {format_path(each.keys): each for each in ignored_setting_warnings(read_sources(file))}
 
     return read
 
 
 def test_ignored_default_gets_one_warning_with_its_line_and_fix(warnings):
     (warning,) = warnings(f"backup: {{{BUCKET}}}").values()
-    assert warning.headline().endswith(
+    assert headline(warning).endswith(
         "lab.yaml:4:21: defaults.backup.bucket: this setting has no effect in east, west, because it applies "
         "only if backup.enabled is true. Set backup.enabled to true, or remove the setting"
     )
@@ -124,7 +124,7 @@ def test_registry_without_the_runtime_gets_a_warning(warnings):
 
 def headlines(location):
     sources = read_sources(location)
-    return [each.headline() for each in (*ignored_setting_warnings(sources), *empty_key_warnings(sources))]
+    return [headline(each) for each in (*ignored_setting_warnings(sources), *empty_key_warnings(sources))]
 
 
 def test_example_fleets_get_no_warning():

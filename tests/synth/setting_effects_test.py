@@ -223,7 +223,7 @@ def outcomes(fleet, position, setting):
             continue
 
         path = setting.path if position is None else ("regions", position, *setting.path)
-        is_warned = any(path[: len(each.path)] == each.path for each in ignored_setting_warnings([after]))
+        is_warned = any(path[: len(each.keys)] == each.keys for each in ignored_setting_warnings([after]))
         try:
             has_effect = changes_output(before.environment, after.environment, position, setting)
         except UserError:

@@ -22,6 +22,7 @@ from charts_py.contract.schema.setting import (
 )
 from charts_py.contract.settings.environment import FleetFile
 from charts_py.fleet.check import FleetSource, check_document
+from charts_py.fleet.problem import headline
 from charts_py.fleet.read import read_fleet
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.resources.argocd import argocd
@@ -221,7 +222,7 @@ def with_default(fleet, setting):
 
 def environment_of(fleet):
     checked = check_document(read_yaml(json.dumps(fleet).encode(), "lab.yaml"), "lab")
-    assert isinstance(checked, FleetSource), [problem.headline() for problem in checked]
+    assert isinstance(checked, FleetSource), [headline(problem) for problem in checked]
     return checked.environment
 
 

@@ -9,10 +9,11 @@ from typing import Any, Final
 
 from charts_py.contract import kinds
 from charts_py.contract.accessors import mapping, text, walk_mappings
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.text_encoding import decode
 from charts_py.fleet.normalize import normalize_manifest
-from charts_py.fleet.problem import Problem
+from charts_py.fleet.problem import file_problem
 from charts_py.inputs import yaml_loader
 from charts_py.inputs.yaml_errors import YamlError
 
@@ -45,11 +46,11 @@ class ManifestFile:
     """The result of reading a file. Its problems have no file name, because equal files share one result."""
 
     documents: tuple[ObjectDocument, ...] = ()
-    errors: tuple[Problem, ...] = ()
+    errors: tuple[Finding, ...] = ()
     """The documents that are meant as objects, but are invalid."""
-    stray_documents: tuple[Problem, ...] = ()
+    stray_documents: tuple[Finding, ...] = ()
     """The other documents that stop Argo CD if it reads the file from a plain directory."""
-    duplicate_keys: tuple[Problem, ...] = ()
+    duplicate_keys: tuple[Finding, ...] = ()
     """Argo CD accepts these, and uses the last value."""
 
 
@@ -61,7 +62,7 @@ def parse_file(content: bytes) -> ManifestFile:
     if len(keys) < 2 and len(content) <= yaml_loader.MAX_FILE_BYTES:
         return ManifestFile()
     documents, errors, stray_documents = [], [], []
-    duplicate_keys: list[Problem] = []
+    duplicate_keys: list[Finding] = []
     for written in yaml_loader.load_manifests(content):
         if written.error is not None:
             errors.append(_problem(written.error))
@@ -69,7 +70,7 @@ def parse_file(content: bytes) -> ManifestFile:
             try:
                 manifest = normalized(written.value)
             except ValueError as error:
-                errors.append(Problem(file="", line=written.line, column=1, message=str(error)))
+                errors.append(file_problem("", str(error), line=written.line, column=1))
                 continue
             documents.append(
                 ObjectDocument(
@@ -89,12 +90,12 @@ def parse_file(content: bytes) -> ManifestFile:
     )
 
 
-def stray_document(line: int) -> Problem:
+def stray_document(line: int) -> Finding:
     message = (
         "this is not a Kubernetes object, so Argo CD cannot read the directory of its Application; move it, "
         "or add the file to directory.exclude"
     )
-    return Problem(file="", line=line, column=1, message=message)
+    return file_problem("", message, line=line, column=1)
 
 
 def normalized(value: Manifest) -> Manifest:
@@ -109,9 +110,9 @@ def normalized(value: Manifest) -> Manifest:
     return normalize_manifest(value)
 
 
-def _problem(error: YamlError) -> Problem:
+def _problem(error: YamlError) -> Finding:
     line, column = error.mark or (1, 1)
-    return Problem(file="", line=line, column=column, message=error.message)
+    return file_problem("", error.message, line=line, column=column)
 
 
 def _is_meant_as_object(value: Any) -> bool:

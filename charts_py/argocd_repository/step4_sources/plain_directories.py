@@ -5,7 +5,6 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
 from typing import Final
 
 from charts_py.application_sets.globs import matches_file
@@ -16,8 +15,9 @@ from charts_py.argocd_repository.step1_git_tree.manifest_files import (
 from charts_py.argocd_repository.step1_git_tree.snapshot import is_below
 from charts_py.argocd_repository.step4_sources.targets import Output, SourceObject
 from charts_py.contract.accessors import text, texts
+from charts_py.contract.finding import Finding
 from charts_py.fleet.manifest_file import SUFFIXES
-from charts_py.fleet.problem import Problem
+from charts_py.fleet.problem import headline
 from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
 from charts_py.renderers.source import Source
 
@@ -67,13 +67,13 @@ def read_remote_directory(source: Source) -> Output:
 
     output = read_files({path: source.tree.read(path) or b"" for path in paths if path.endswith(SUFFIXES)})
     if output.problems:
-        raise BrokenSourceError(f"{output.problems[0].headline()}.", "Fix the source.")
+        raise BrokenSourceError(f"{headline(output.problems[0])}.", "Fix the source.")
     return Output(objects=tuple(SourceObject("", document) for _, document in output.objects))
 
 
 def read_files(contents: Mapping[str, bytes]) -> Output:
     objects: list[SourceObject] = []
-    problems: list[Problem] = []
+    problems: list[Finding] = []
     for path, content in contents.items():
         if _SKIP_MARKER in content:
             continue
@@ -83,7 +83,7 @@ def read_files(contents: Mapping[str, bytes]) -> Output:
         invalid = [*file.errors, *file.stray_documents]
         if path.endswith(".json") and content and not (file.documents or invalid or b'"items"' in content):
             invalid.append(stray_document(1))
-        problems += [replace(problem, file=path) for problem in invalid]
+        problems += [problem.in_file(path) for problem in invalid]
     return Output(objects=tuple(objects), problems=tuple(problems))
 
 

@@ -16,7 +16,7 @@ from charts_py.argocd_repository.step3_applications.applications import (
     Owner,
     source_path,
 )
-from charts_py.fleet.problem import Problem
+from charts_py.contract.finding import Finding
 from charts_py.renderers.cache import Cache
 from charts_py.renderers.errors import NotRenderedError
 from charts_py.renderers.objects import RandomField, RepeatedKey, UnreadInput
@@ -37,7 +37,7 @@ class Output:
     objects: tuple[SourceObject, ...] = ()
     error: NotRenderedError | None = None
     """Why the objects are unknown."""
-    problems: tuple[Problem, ...] = ()
+    problems: tuple[Finding, ...] = ()
     """The invalid documents in a plain directory. Argo CD then syncs nothing."""
     random_fields: tuple[RandomField, ...] = ()
     repeated_keys: tuple[RepeatedKey, ...] = ()

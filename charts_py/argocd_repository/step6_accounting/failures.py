@@ -131,9 +131,9 @@ def _files_invalid_at_base(selection: Selection) -> Iterator[Failure]:
     before = selection.revisions[0]
     for target in selection.affected[before]:
         for problem in before.reader.output(target).problems:
-            if problem.file in selection.changed_paths:
-                error = invalid_at_base(f"Argo CD cannot read {problem.file}")
-                yield Failure({problem.file}, render_obstacle(target, error))
+            if problem.location.file in selection.changed_paths:
+                error = invalid_at_base(f"Argo CD cannot read {problem.location.file}")
+                yield Failure({problem.location.file}, render_obstacle(target, error))
 
 
 def _changed_unread_inputs(selection: Selection) -> Iterator[Failure]:

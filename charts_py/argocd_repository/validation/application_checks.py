@@ -125,7 +125,7 @@ class _InstanceChecker:
         candidates = [project] if project else [namesakes[0] for namesakes in self._projects.values()]
         view = _View(application, [candidate.manifest for candidate in candidates], objects)
 
-        findings = []
+        findings: list[Finding] = []
         for rule in _RULES:
             findings += rule.findings(view, self._instance)
         for finding in _problems(application, self._revision, project):

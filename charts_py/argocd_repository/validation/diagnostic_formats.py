@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 from urllib.parse import quote
 
-from charts_py.argocd_repository.validation.diagnostics import Diagnostic, Validation
+from charts_py.argocd_repository.validation.diagnostics import Repeated, Validation
 from charts_py.contract.program.terminal import escape_line
 from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.contract.version import VERSION
@@ -19,19 +19,19 @@ _MAX_CLUSTERS: Final = 3
 
 
 def summary(validation: Validation) -> str:
-    errors = sum(diagnostic.severity == "error" for diagnostic in validation.diagnostics)
-    warnings = len(validation.diagnostics) - errors
+    errors = sum(each.finding.severity == "error" for each in validation.merged)
+    warnings = len(validation.merged) - errors
     scope = f"{pluralize(validation.objects, 'object')} in {pluralize(len(validation.clusters), 'cluster')}"
     return f"Validated {scope}: {pluralize(errors, 'error')}, {pluralize(warnings, 'warning')}."
 
 
 def text_lines(validation: Validation) -> Iterator[str]:
     """Yield the lines for a terminal. Errors come last, so that they stay on the screen."""
-    for diagnostic in sorted(validation.diagnostics, key=lambda diagnostic: diagnostic.severity == "error"):
-        cause = diagnostic.cause
+    for each in sorted(validation.merged, key=lambda each: each.finding.severity == "error"):
+        cause = each.finding.location
         location = f"{cause.file}:{cause.line}:{cause.column}"
         yield escape_line(
-            f"{location}: {diagnostic.severity}: {diagnostic.rule}: {_describe(diagnostic, validation)}"
+            f"{location}: {each.finding.severity}: {each.finding.rule}: {_describe(each, validation)}"
         )
     yield from (escape_line(f"note: {note}") for note in validation.notes)
     yield summary(validation)
@@ -39,11 +39,11 @@ def text_lines(validation: Validation) -> Iterator[str]:
 
 def github_lines(validation: Validation) -> Iterator[str]:
     """Yield the workflow commands that GitHub Actions shows as annotations, errors first."""
-    for diagnostic in sorted(validation.diagnostics, key=lambda diagnostic: diagnostic.severity != "error"):
-        cause = diagnostic.cause
+    for each in sorted(validation.merged, key=lambda each: each.finding.severity != "error"):
+        cause = each.finding.location
         file = _escape_command(cause.file).replace(":", "%3A").replace(",", "%2C")
-        properties = f"file={file},line={cause.line},col={cause.column},title={diagnostic.rule}"
-        yield f"::{diagnostic.severity} {properties}::{_escape_command(_describe(diagnostic, validation))}"
+        properties = f"file={file},line={cause.line},col={cause.column},title={each.finding.rule}"
+        yield f"::{each.finding.severity} {properties}::{_escape_command(_describe(each, validation))}"
     yield from (f"::notice::{_escape_command(note)}" for note in validation.notes)
     yield summary(validation)
 
@@ -55,18 +55,18 @@ def _escape_command(text: str) -> str:
 def to_json(validation: Validation) -> dict[str, Any]:
     findings = [
         {
-            "file": diagnostic.cause.file,
-            "line": diagnostic.cause.line,
-            "column": diagnostic.cause.column,
-            "severity": diagnostic.severity,
-            "rule": diagnostic.rule,
-            "object": diagnostic.object,
-            "other_objects": list(diagnostic.other_objects),
-            "field": diagnostic.cause.path,
-            "message": diagnostic.message,
-            "clusters": list(diagnostic.clusters),
+            "file": each.finding.location.file,
+            "line": each.finding.location.line,
+            "column": each.finding.location.column,
+            "severity": each.finding.severity,
+            "rule": each.finding.rule,
+            "object": each.finding.subject,
+            "other_objects": each.other_objects,
+            "field": each.finding.location.path,
+            "message": _message(each),
+            "clusters": each.clusters,
         }
-        for diagnostic in validation.diagnostics
+        for each in validation.merged
     ]
     return {
         "summary": summary(validation),
@@ -79,11 +79,11 @@ def to_json(validation: Validation) -> dict[str, Any]:
 
 def to_sarif(validation: Validation) -> dict[str, Any]:
     """Return a SARIF 2.1.0 log. Its paths are relative to the repository's root."""
-    rule_ids = sorted({diagnostic.rule for diagnostic in validation.diagnostics})
+    rule_ids = sorted({each.finding.rule for each in validation.merged})
     rules = [{"id": rule, "shortDescription": {"text": RULE_DOCS[rule]}} for rule in rule_ids]
     results = []
-    for diagnostic in validation.diagnostics:
-        cause = diagnostic.cause
+    for each in validation.merged:
+        cause = each.finding.location
         location = {
             "artifactLocation": {
                 "uri": quote(cause.file, errors="surrogateescape"),
@@ -93,10 +93,10 @@ def to_sarif(validation: Validation) -> dict[str, Any]:
         }
         results.append(
             {
-                "ruleId": diagnostic.rule,
-                "ruleIndex": rule_ids.index(diagnostic.rule),
-                "level": diagnostic.severity,
-                "message": {"text": _escape_sarif(_describe(diagnostic, validation))},
+                "ruleId": each.finding.rule,
+                "ruleIndex": rule_ids.index(each.finding.rule),
+                "level": each.finding.severity,
+                "message": {"text": _escape_sarif(_describe(each, validation))},
                 "locations": [{"physicalLocation": location}],
             }
         )
@@ -115,9 +115,15 @@ def _escape_sarif(text: str) -> str:
     return text.replace("](", "] (")
 
 
-def _describe(diagnostic: Diagnostic, validation: Validation) -> str:
-    field = f" at {diagnostic.cause.path}" if diagnostic.cause.path else ""
-    subject = f"{diagnostic.object}{field}: " if diagnostic.object else ""
-    names_clusters = diagnostic.clusters and len(validation.clusters) > 1
-    clusters = f" ({join_truncated(diagnostic.clusters, _MAX_CLUSTERS)})" if names_clusters else ""
-    return f"{subject}{diagnostic.message}{clusters}"
+def _describe(each: Repeated, validation: Validation) -> str:
+    field = f" at {each.finding.location.path}" if each.finding.location.path else ""
+    subject = f"{each.finding.subject}{field}: " if each.finding.subject else ""
+    names_clusters = each.clusters and len(validation.clusters) > 1
+    clusters = f" ({join_truncated(each.clusters, _MAX_CLUSTERS)})" if names_clusters else ""
+    return f"{subject}{_message(each)}{clusters}"
+
+
+def _message(each: Repeated) -> str:
+    others = len(each.other_objects)
+    remark = f"This also applies to {pluralize(others, 'other object')}." if others else ""
+    return each.finding.with_remark(remark).message

@@ -3,64 +3,51 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
-from dataclasses import dataclass, replace
-from typing import Final
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Final, NamedTuple
 
-from charts_py.contract.finding import Cause
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.grouping import group_by
-from charts_py.contract.program.wording import pluralize
-from charts_py.contract.settings.checks import Level
 from charts_py.validation.schemas.check import RULE
 
 _PAIRWISE_RULES: Final = ("backup-minutes-collide",)
 """These rules have a finding with its own message for each pair of objects."""
 
 
-@dataclass(frozen=True, kw_only=True)
-class Diagnostic:
-    """A finding at a position in a file, for all clusters that have it."""
+class Repeated(NamedTuple):
+    """A finding with all clusters and other objects that have it."""
 
-    cause: Cause
-    rule: str
-    severity: Level
-    message: str
-    object: str = ""
-    """Empty if the finding concerns a file."""
-    clusters: tuple[str, ...] = ()
-    other_objects: tuple[str, ...] = ()
-    """The other objects that have the same finding."""
+    finding: Finding
+    clusters: list[str]
+    other_objects: list[str]
 
 
 @dataclass(frozen=True, kw_only=True)
 class Validation:
     """The result of validating a directory."""
 
-    diagnostics: Sequence[Diagnostic]
+    findings: Sequence[Finding]
     objects: int
     clusters: Sequence[str]
     notes: Sequence[str]
 
-
-def merge_repeated(diagnostics: Sequence[Diagnostic]) -> list[Diagnostic]:
-    """Report a repeated finding once, with all of its clusters and objects."""
-    merged = []
-    ordered = sorted(diagnostics, key=lambda diagnostic: (diagnostic.cause, diagnostic.rule))
-    for first, *others in group_by(ordered, _repetition_key).values():
-        clusters = set(first.clusters).union(*(other.clusters for other in others))
-        other_objects = tuple(sorted({other.object for other in others} - {first.object}))
-        message = first.message
-        if other_objects:
-            message += f" This also applies to {pluralize(len(other_objects), 'other object')}."
-        merged.append(
-            replace(first, message=message, clusters=tuple(sorted(clusters)), other_objects=other_objects)
-        )
-    return merged
+    @cached_property
+    def merged(self) -> list[Repeated]:
+        """The findings in the order of their lines. A repeated finding occurs once."""
+        merged = []
+        ordered = sorted(self.findings, key=lambda finding: (finding.location, finding.rule))
+        for group in group_by(ordered, _repetition_key).values():
+            clusters = {finding.cluster for finding in group} - {""}
+            other_objects = {finding.subject for finding in group} - {group[0].subject}
+            merged.append(Repeated(group[0], sorted(clusters), sorted(other_objects)))
+        return merged
 
 
-def _repetition_key(diagnostic: Diagnostic) -> Hashable:
+def _repetition_key(finding: Finding) -> Hashable:
     """Return a value that is equal for repeated findings. Each line that has an error keeps its finding."""
-    if diagnostic.rule in _PAIRWISE_RULES:
-        return diagnostic.rule
-    if diagnostic.severity == "warning" and diagnostic.object and diagnostic.rule != RULE:
-        return diagnostic.rule, diagnostic.message
-    return diagnostic.rule, diagnostic.message, diagnostic.cause, diagnostic.cause.path
+    if finding.rule in _PAIRWISE_RULES:
+        return finding.rule
+    if finding.severity is Severity.WARNING and finding.subject and finding.rule != RULE:
+        return finding.rule, finding.message
+    return finding.rule, finding.message, finding.location, finding.location.path

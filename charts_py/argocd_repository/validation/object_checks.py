@@ -10,13 +10,11 @@ from typing import Final
 from charts_py.argocd_repository.step5_objects.causes import locate
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.argocd_repository.validation import application_checks, levels
-from charts_py.argocd_repository.validation.diagnostics import Diagnostic
 from charts_py.contract.external import ExternalObject
-from charts_py.contract.finding import Finding
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.grouping import group_by
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.settings.checks import Level
 from charts_py.resources.argocd.applications import CREATE_NAMESPACE
 from charts_py.validation.checks import registry
 from charts_py.validation.schemas.check import CRD_KIND, RULE, RULE_MISSING, SchemaCheck
@@ -27,20 +25,19 @@ _INVALID_SECRET_VALUE: Final = "each value must be a string, and in data it must
 _REMOVED_GROUPS: Final = ("extensions",)
 
 
-def object_diagnostics(
+def object_findings(
     placement: ClusterPlacement, objects: Sequence[PlacedManifest], schemas: SchemaCheck, kubernetes: str
-) -> Iterator[Diagnostic]:
+) -> Iterator[Finding]:
     """Yield the findings of each cluster, and then those about the Applications."""
     checker = _Checker(placement, objects, schemas, kubernetes)
     for cluster, members in group_by(objects, lambda placed: placed.cluster).items():
         yield from checker.check_cluster(cluster, members)
 
     for result in application_checks.check_applications(placement, placement.revisions[-1], objects):
-        diagnostic = checker.diagnostic(result.finding, result.placed)
+        finding = checker.located(result.finding, result.placed)
         if result.doubt:
-            message = f"{diagnostic.message} However, {result.doubt}."
-            diagnostic = replace(diagnostic, severity="warning", message=message)
-        yield diagnostic
+            finding = replace(finding, severity=Severity.WARNING).with_remark(f"However, {result.doubt}.")
+        yield finding
 
 
 class _Checker:
@@ -62,13 +59,13 @@ class _Checker:
             if CREATE_NAMESPACE in application.sync_options:
                 self._namespaces[placement.cluster_of(application)].add(application.namespace)
 
-    def check_cluster(self, cluster: str, objects: Sequence[PlacedManifest]) -> Iterator[Diagnostic]:
+    def check_cluster(self, cluster: str, objects: Sequence[PlacedManifest]) -> Iterator[Finding]:
         definitions = group_by(objects, lambda placed: placed.identity)
         # A finding names only an identity, so the definitions of a repeated object are checked in turns.
         for turn in range(max(map(len, definitions.values()))):
             batch = {identity: copies[turn] for identity, copies in definitions.items() if turn < len(copies)}
             for finding in self._check_schemas(cluster, batch):
-                yield self.diagnostic(finding, batch[finding.object])
+                yield self.located(finding, batch[finding.object])
         manifests = [copies[-1].manifest for copies in definitions.values()]
         names = self._namespaces[cluster] - {""}
         namespaces = [ExternalObject.create("Namespace", name, "Argo CD", needed=False) for name in names]
@@ -76,7 +73,7 @@ class _Checker:
         for finding in registry.run(cluster, manifests, external, self._kubernetes, in_fleet=False):
             placed = definitions[finding.object][-1]
             if finding.rule != "namespace-not-given" or placed.application is not None:
-                yield self.diagnostic(finding, placed)
+                yield self.located(finding, placed)
         for first, *others in definitions.values():
             if "generateName" not in first.manifest["metadata"]:
                 yield from (self._duplicate(first, other) for other in others)
@@ -89,7 +86,7 @@ class _Checker:
         findings = self._schemas.run(cluster, self._kubernetes, without_nulls)
         return (finding for finding in findings if finding.object in batch)
 
-    def _duplicate(self, first: PlacedManifest, other: PlacedManifest) -> Diagnostic:
+    def _duplicate(self, first: PlacedManifest, other: PlacedManifest) -> Finding:
         is_same_definition = first.document is other.document and first.path == other.path
         if first.application is other.application and first.target is not other.target and first.application:
             problem = f"several sources of the Application {first.application.name} contain it"
@@ -104,32 +101,27 @@ class _Checker:
         finding = Finding(
             "duplicate-object", message, cluster=other.cluster, object=other.identity, field="metadata.name"
         )
-        return self.diagnostic(finding, other)
+        return self.located(finding, other)
 
-    def diagnostic(self, finding: Finding, placed: PlacedManifest) -> Diagnostic:
+    def located(self, finding: Finding, placed: PlacedManifest) -> Finding:
         level = levels.level_of(finding, placed, map(self._revision.contents.content, placed.source_paths))
-        message, field = finding.message, finding.field
+        finding = replace(finding, severity=Severity(level), object=placed.identity, cluster=placed.cluster)
         if finding.rule == RULE_MISSING:
-            level, message = self._missing_schema(placed)
-            field = "kind"
-        is_secret_value = placed.identity.kind == "Secret" and field.startswith(("data", "stringData"))
-        if finding.rule == RULE and is_secret_value:
-            message = _INVALID_SECRET_VALUE
-        return Diagnostic(
-            cause=locate(self._revision, placed, field),
-            rule=finding.rule,
-            severity=level,
-            message=message,
-            object=str(placed.identity),
-            clusters=(placed.cluster,),
+            finding = self._missing_schema(replace(finding, field="kind"), placed)
+        is_secret_value = placed.identity.kind == "Secret" and finding.field.startswith(
+            ("data", "stringData")
         )
+        if finding.rule == RULE and is_secret_value:
+            finding = replace(finding, problem=_INVALID_SECRET_VALUE)
+        return replace(finding, cause=locate(self._revision, placed, finding.field))
 
-    def _missing_schema(self, placed: PlacedManifest) -> tuple[Level, str]:
+    def _missing_schema(self, finding: Finding, placed: PlacedManifest) -> Finding:
         kind = f"{placed.manifest['apiVersion']} {placed.identity.kind}"
         if is_built_in(placed.identity.group) or placed.identity.group in _REMOVED_GROUPS:
-            message = f"Kubernetes {self._kubernetes} does not serve {kind}. Correct apiVersion and kind."
-            return "error", message
-        return "warning", (
-            f"{kind} has no schema, so its fields are not validated. Add its CRD to the manifests, or pass a "
-            "directory that contains it with --schemas."
-        )
+            problem = f"Kubernetes {self._kubernetes} does not serve {kind}"
+            return replace(
+                finding, severity=Severity.ERROR, problem=problem, fix="correct apiVersion and kind"
+            )
+        problem = f"{kind} has no schema, so its fields are not validated"
+        fix = "add its CRD to the manifests, or pass a directory that contains it with --schemas"
+        return replace(finding, severity=Severity.WARNING, problem=problem, fix=fix)

@@ -1,4 +1,4 @@
-"""Validate a directory: render its sources, collect the diagnostics, and apply the waivers."""
+"""Validate a directory: render its sources, collect the findings, and apply the waivers."""
 
 from __future__ import annotations
 
@@ -17,16 +17,14 @@ from charts_py.argocd_repository.step4_sources.targets import Target
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.argocd_repository.step6_accounting import notes
 from charts_py.argocd_repository.step6_accounting.failures import LIST_INSTALLATIONS
-from charts_py.argocd_repository.validation.diagnostics import Diagnostic, Validation, merge_repeated
-from charts_py.argocd_repository.validation.object_checks import object_diagnostics
+from charts_py.argocd_repository.validation.diagnostics import Validation
+from charts_py.argocd_repository.validation.object_checks import object_findings
 from charts_py.argocd_repository.validation.unused_files import is_unused
 from charts_py.contract.argocd.objects import is_delete_hook, sync_phases
-from charts_py.contract.finding import Cause
+from charts_py.contract.finding import NO_OBJECT, Cause, Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.settings.checks import Level
 from charts_py.contract.waivers import UNUSED, find_waiver, utc_today
-from charts_py.fleet.problem import Problem
 from charts_py.renderers.cache import Cache
 from charts_py.validation.checks import registry
 from charts_py.validation.checks.rules.credentials import secret_in_plain_text
@@ -83,27 +81,27 @@ def validate_directory(
         placement = ClusterPlacement({revision: targets}, named_clusters)
 
     scope = _select_scope(revision, targets, placement)
-    findings = object_diagnostics(placement, scope.objects, SchemaCheck(schemas), kubernetes)
-    diagnostics = [
-        *_link_diagnostics(revision),
-        *_without_guessed_errors(_application_set_diagnostics(revision), revision),
-        *_source_diagnostics(revision, targets),
-        *_file_diagnostics(revision, scope.loose_paths, scope.objects),
-        *_without_guessed_errors(findings, revision),
+    of_objects = object_findings(placement, scope.objects, SchemaCheck(schemas), kubernetes)
+    findings = [
+        *_link_findings(revision),
+        *_without_guessed_errors(_application_set_findings(revision), revision),
+        *_source_findings(revision, targets),
+        *_file_findings(revision, scope.loose_paths, scope.objects),
+        *_without_guessed_errors(of_objects, revision),
     ]
 
     reported = []
-    for diagnostic in _apply_waivers(diagnostics, revision):
-        if diagnostic.cause.file in scope.skipped_paths:
+    for finding in _apply_waivers(findings, revision):
+        if finding.location.file in scope.skipped_paths:
             continue  # The discovery takes an unused patch of an Application for a definition.
-        if diagnostic.rule not in ignored_rules and diagnostic.severity != "ignore":
-            reported.append(diagnostic)
+        if finding.rule not in ignored_rules and finding.severity != "ignore":
+            reported.append(finding)
 
-    if not scope.objects and not any(diagnostic.severity == "error" for diagnostic in reported):
-        reasons = "".join(f"\n{each.cause.file}: {each.message}" for each in reported[: notes.MAX_NAMES])
+    if not scope.objects and not any(finding.severity == "error" for finding in reported):
+        reasons = "".join(f"\n{each.location.file}: {each.message}" for each in reported[: notes.MAX_NAMES])
         raise UserError(f"{snapshot.directory} has no objects that can be validated{reasons}")
     return Validation(
-        diagnostics=merge_repeated(reported),
+        findings=reported,
         objects=len(scope.objects),
         clusters=sorted({placed.cluster for placed in scope.objects}),
         notes=list(notes.validation_notes(placement, scope.objects, scope.skipped_paths, full=full)),
@@ -160,34 +158,34 @@ def _is_applied(manifest: Manifest) -> bool:
     return bool(sync_phases(manifest)) or is_delete_hook(manifest)
 
 
-def _apply_waivers(diagnostics: Sequence[Diagnostic], revision: RepositoryRevision) -> Iterator[Diagnostic]:
-    """Yield the diagnostics that are not waived, and a warning for each expired or unused waiver."""
+def _apply_waivers(findings: Sequence[Finding], revision: RepositoryRevision) -> Iterator[Finding]:
+    """Yield the findings that are not waived, and a warning for each expired or unused waiver."""
     waivers = revision.contents.settings.waivers
     today = utc_today()
     subjects = []
-    for diagnostic in diagnostics:
-        names = diagnostic.object, diagnostic.cause.file
-        subjects += [Subject(diagnostic.rule, name) for name in names]
-        if not find_waiver(waivers, diagnostic.rule, *names, today=today):
-            yield diagnostic
+    for finding in findings:
+        names = finding.subject, finding.location.file
+        subjects += [Subject(finding.rule, name) for name in names]
+        if not find_waiver(waivers, finding.rule, *names, today=today):
+            yield finding
 
     cause = Cause(file=settings.FILE, line=1, column=1, path="waivers")
     for finding in waiver_findings(waivers, subjects, today=today, cluster=""):
         # A waiver that is unused here can be meant for another directory.
         if finding.rule != UNUSED or revision.contents.snapshot.directory == ".":
-            yield Diagnostic(cause=cause, rule=finding.rule, severity="warning", message=finding.message)
+            yield replace(finding, cause=cause, severity=Severity.WARNING, object=NO_OBJECT)
 
 
-def _link_diagnostics(revision: RepositoryRevision) -> Iterator[Diagnostic]:
+def _link_findings(revision: RepositoryRevision) -> Iterator[Finding]:
     snapshot = revision.contents.snapshot
     if not snapshot.has_git or not _has_local_applications(revision.targets):
         return
     message = "The link leaves the repository, so Argo CD refuses to render any of its sources. Remove it."
     for link in snapshot.tree.outside_links():
-        yield replace(_not_rendered(link, 1, message), severity="error")
+        yield replace(_not_rendered(link, 1, message), severity=Severity.ERROR)
 
 
-def _application_set_diagnostics(revision: RepositoryRevision) -> Iterator[Diagnostic]:
+def _application_set_findings(revision: RepositoryRevision) -> Iterator[Finding]:
     reasons = {definition: str(error) for definition, error in revision.unreadable_sets.items()}
     for definition, expansion in revision.expanded.sets.items():
         if expansion.placeholder_generators:
@@ -197,71 +195,67 @@ def _application_set_diagnostics(revision: RepositoryRevision) -> Iterator[Diagn
         if not definition.in_scope:
             continue
         message = f"its Applications are not validated, because {reason}."
-        diagnostic = _not_rendered(
-            definition.path, definition.document.line, message, str(definition.identity)
-        )
+        finding = _not_rendered(definition.path, definition.document.line, message, definition.identity)
         if isinstance(revision.unreadable_sets.get(definition), InvalidApplicationSetError):
-            diagnostic = replace(diagnostic, severity="error")
-        yield diagnostic
+            finding = replace(finding, severity=Severity.ERROR)
+        yield finding
 
 
-def _source_diagnostics(revision: RepositoryRevision, targets: Sequence[Target]) -> Iterator[Diagnostic]:
+def _source_findings(revision: RepositoryRevision, targets: Sequence[Target]) -> Iterator[Finding]:
     for target in targets:
         output = revision.reader.output(target)
         for problem in output.problems:
-            if revision.in_scope(target) or revision.contents.in_scope(problem.file):
-                yield _file_diagnostic(problem.file, problem, "error")
+            if revision.in_scope(target) or revision.contents.in_scope(problem.location.file):
+                yield _file_finding(problem.location.file, problem, Severity.ERROR)
         application = target.application
         if output.error is not None and not (application and revision.missing_directories(application)):
             line = application.definition.document.line if application else 1
-            name = str(ObjectId.of(application.manifest)) if application else ""
+            name = ObjectId.of(application.manifest) if application else NO_OBJECT
             warning = _not_rendered(revision.file_of(target), line, str(output.error), name)
             if not output.error.is_broken:
                 yield warning
             elif revision.guessed_installation(target):
                 yield _as_guess(warning)
             else:
-                yield replace(warning, severity="error")
+                yield replace(warning, severity=Severity.ERROR)
 
 
-def _without_guessed_errors(
-    diagnostics: Iterable[Diagnostic], revision: RepositoryRevision
-) -> Iterator[Diagnostic]:
+def _without_guessed_errors(findings: Iterable[Finding], revision: RepositoryRevision) -> Iterator[Finding]:
     """Reduce the errors in the objects of a root chart to warnings, if its values are a guess."""
     charts = {each.directory for each in notes.guessed_installations(revision, revision.targets)}
-    for diagnostic in diagnostics:
+    for finding in findings:
         # A credential is in Git whatever the values are.
-        is_refusal = diagnostic.severity == "error" and diagnostic.rule != secret_in_plain_text.id
-        if is_refusal and revision.contents.chart_of(diagnostic.cause.file) in charts:
-            yield _as_guess(diagnostic)
+        is_refusal = finding.severity == "error" and finding.rule != secret_in_plain_text.id
+        if is_refusal and revision.contents.chart_of(finding.location.file) in charts:
+            yield _as_guess(finding)
         else:
-            yield diagnostic
+            yield finding
 
 
-def _as_guess(diagnostic: Diagnostic) -> Diagnostic:
+def _as_guess(finding: Finding) -> Finding:
     advice = f"The root chart's values are a guess; to make this an error, {LIST_INSTALLATIONS}."
-    return replace(diagnostic, severity="warning", message=f"{diagnostic.message} {advice}")
+    return replace(finding, severity=Severity.WARNING).with_remark(advice)
 
 
-def _not_rendered(path: str, line: int, message: str, name: str = "") -> Diagnostic:
+def _not_rendered(path: str, line: int, message: str, name: ObjectId = NO_OBJECT) -> Finding:
     cause, rule = Cause(file=path, line=line, column=1, path=""), registry.SOURCE_NOT_RENDERED
-    return Diagnostic(cause=cause, rule=rule, severity="warning", message=message, object=name)
+    return Finding(rule, message, cause=cause, severity=Severity.WARNING, object=name)
 
 
-def _file_diagnostics(
+def _file_findings(
     revision: RepositoryRevision, loose_paths: Sequence[str], objects: Sequence[PlacedManifest]
-) -> Iterator[Diagnostic]:
+) -> Iterator[Finding]:
     for path in loose_paths:
         file = revision.contents.file(path)
-        yield from (_file_diagnostic(path, problem, "error") for problem in file.errors)
+        yield from (_file_finding(path, problem, Severity.ERROR) for problem in file.errors)
         for document in file.documents:
             if document.is_template:
                 yield _not_rendered(path, document.line, _TEMPLATE)
     for path in {placed.path for placed in objects if placed.document.written is not None}:
         for problem in revision.contents.file(path).duplicate_keys:
-            yield _file_diagnostic(path, problem, "warning")
+            yield _file_finding(path, problem, Severity.WARNING)
 
 
-def _file_diagnostic(path: str, problem: Problem, level: Level) -> Diagnostic:
-    cause = Cause(file=path, line=problem.line or 1, column=problem.column or 1, path="")
-    return Diagnostic(cause=cause, rule=registry.MANIFEST_INVALID, severity=level, message=problem.message)
+def _file_finding(path: str, problem: Finding, severity: Severity) -> Finding:
+    cause = Cause(file=path, line=problem.location.line or 1, column=problem.location.column or 1)
+    return replace(problem, rule=registry.MANIFEST_INVALID, cause=cause, severity=severity)

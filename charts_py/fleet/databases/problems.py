@@ -4,26 +4,26 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.region import Region
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.databases import cloudnative_pg, redis
 from charts_py.fleet.databases.catalog import Mistake
 from charts_py.fleet.merge import setting_path
-from charts_py.fleet.problem import Problem
 
 
-def database_errors(sources: Iterable[FleetSource]) -> list[Problem]:
+def database_errors(sources: Iterable[FleetSource]) -> list[Finding]:
     """Return the parameters with which a database cannot start."""
     return _problems(sources, fatal=True)
 
 
-def database_warnings(sources: Iterable[FleetSource]) -> list[Problem]:
+def database_warnings(sources: Iterable[FleetSource]) -> list[Finding]:
     return _problems(sources, fatal=False)
 
 
-def _problems(sources: Iterable[FleetSource], *, fatal: bool) -> list[Problem]:
+def _problems(sources: Iterable[FleetSource], *, fatal: bool) -> list[Finding]:
     """Return each problem once, even if several regions inherit the parameter."""
-    problems: list[Problem] = []
+    problems: list[Finding] = []
     for file in sources:
         for region in file.environment.regions:
             for key, mistake in _mistakes(region):

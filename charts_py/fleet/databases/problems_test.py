@@ -56,14 +56,14 @@ def problems(*arguments):
 )
 def test_inherited_mistake_is_reported_once_with_its_line_and_fix(server, wrong, message, right):
     (problem,) = problems(server, wrong)
-    assert problem.line == 6
+    assert problem.location.line == 6
     assert message in problem.message
     assert problems(server, right) == []
 
 
 def test_mistake_in_a_region_is_reported_at_the_region():
     (problem,) = problems("redis", "hz: 10", "redis: {configuration: {hz: fast}}")
-    assert problem.line == 9
+    assert problem.location.line == 9
 
 
 def test_each_region_is_checked_against_its_own_memory_and_version():

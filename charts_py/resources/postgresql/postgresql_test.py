@@ -66,7 +66,7 @@ def test_every_allowed_size_keeps_its_commits_after_the_loss_of_any_zone(replica
     checked = check_document(read_yaml(fleet.encode(), "lab.yaml"), "lab")
     if not 2 <= replicas <= 9:
         assert isinstance(checked, tuple)
-        assert [problem.path[-1] for problem in checked] == ["replicas"]
+        assert [problem.keys[-1] for problem in checked] == ["replicas"]
         return
 
     assert not isinstance(checked, tuple)

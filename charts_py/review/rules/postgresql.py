@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract.accessors import integer, mapping, text, value_at
-from charts_py.contract.finding import Finding
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.wording import pluralize
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.contract.zone_loss import replicas_after_zone_loss
 from charts_py.review.model import POSTGRESQL, ObjectReview
 from charts_py.review.postgresql import MajorChange, archive_of, is_rebuilt, major_change
