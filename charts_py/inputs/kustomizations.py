@@ -142,9 +142,13 @@ def is_remote(reference: str) -> bool:
 
 def is_ksops(plugin: Mapping[str, Any]) -> bool:
     """Return whether a document from `read_settings` configures KSOPS, and has only known fields."""
-    has_api = plugin.get("apiversion") == "viaduct.ai/v1"
-    has_kind = plugin.get("kind") in ("ksops", "ksops-exec")
-    return has_api and has_kind and plugin.keys() <= {"apiversion", "kind", "metadata", "files", "secretfrom"}
+    if not plugin.keys() <= {"apiversion", "kind", "metadata", "files", "secretfrom"}:
+        return False
+    # Kustomize runs the program in this annotation, whatever the kind is. A legacy plugin has no annotation.
+    function = read_settings(text(plugin, "metadata", "annotations", "config.kubernetes.io/function"))
+    if [posixpath.basename(text(each, "exec", "path")) for each in function] == ["ksops"]:
+        return True
+    return plugin.get("apiversion") == "viaduct.ai/v1" and plugin.get("kind") in ("ksops", "ksops-exec")
 
 
 class _Walker:

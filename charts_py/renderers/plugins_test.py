@@ -45,9 +45,14 @@ KSOPS = {
     "app/keys.env": f"TOKEN={ciphertext()}\nsops_mac={ciphertext()}\n",
     "shared/cert.bin": encrypted(data=ciphertext()),
 }
+FUNCTION = GENERATOR.replace("kind: ksops", "kind: Ksops").replace(
+    "name: decrypt", "name: decrypt, annotations: {config.kubernetes.io/function: 'exec: {path: ksops}'}"
+)
 
 
-@pytest.mark.parametrize("entry", ["decrypt.yaml", json.dumps(GENERATOR)], ids=["file", "inline"])
+@pytest.mark.parametrize(
+    "entry", ["decrypt.yaml", json.dumps(GENERATOR), json.dumps(FUNCTION)], ids=["file", "inline", "function"]
+)
 def test_ksops_secrets_are_rendered_with_their_keys_and_without_values(tools, open_repository, entry):
     settings = KSOPS["app/kustomization.yaml"].replace("decrypt.yaml", entry)
     rendering = open_repository({**KSOPS, "app/kustomization.yaml": settings}).render(request())
