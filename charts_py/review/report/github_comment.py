@@ -84,14 +84,16 @@ def markdown(report: Report, *, full: bool = False, url: str = "") -> str:
     )
     head = [HEADING]
     head.append(f"**{summary(report)[:1].upper()}{summary(report)[1:]}.**")
-    head += [f"{_risk_label(risk)}: {_risk_text(risk)}" for risk in report.risks]
+    by_severity = sorted(report.risks, key=lambda risk: risk.severity, reverse=True)
+    dangers = [_risk_line(risk) for risk in by_severity if risk.severity is Severity.DANGER]
+    remarks = [_risk_line(risk) for risk in by_severity if risk.severity is not Severity.DANGER]
     if report.not_evaluated:
-        head.append(_not_evaluated_section(report, names, space // 4))
+        remarks.append(_not_evaluated_section(report, names, space // 4))
     if report.suggested_settings:
-        head.append(_settings_section(report, space // 8))
+        remarks.append(_settings_section(report, space // 8))
     if report.notes:
-        head.append("\n".join(["> [!NOTE]", *(f"> - {prose(note)}" for note in report.notes)]))
-    space -= _size(*head)
+        remarks.append("\n".join(["> [!NOTE]", *(f"> - {prose(note)}" for note in report.notes)]))
+    space -= _size(*head, *dangers, *remarks)
     risks = _risks_section(report.verdicts, names, space)
     space -= _size(risks)
     waivers = _waivers_section(report, space // 4)
@@ -107,7 +109,12 @@ def markdown(report: Report, *, full: bool = False, url: str = "") -> str:
             r"(`|</code>) and \d+ more", effects + risks + images + changes
         )
         footer = f"Long lists are shortened. See {full_report}." if is_shortened and not full else ""
-    return "\n\n".join(filter(None, (*head, effects, risks, waivers, images, changes, footer)))
+    # Whatever blocks the merge comes first.
+    if any(each.severity == Severity.DANGER or each.effect is Effect.REFUSED for each in report.verdicts):
+        overview = (risks, waivers, *remarks, effects)
+    else:
+        overview = (*remarks, effects, risks, waivers)
+    return "\n\n".join(filter(None, (*head, *dangers, *overview, images, changes, footer)))
 
 
 def _size(*blocks: str) -> int:
@@ -190,6 +197,10 @@ def _risk_label(risk: Finding) -> str:
 
 def _risk_text(risk: Finding) -> str:
     return f"{_sentence(risk.problem)} {_sentence(risk.fix)}"
+
+
+def _risk_line(risk: Finding) -> str:
+    return f"{_risk_label(risk)}: {_risk_text(risk)}"
 
 
 def _risks_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: int) -> str:

@@ -72,14 +72,14 @@ def test_empty_report_is_one_line():
     assert markdown(Report()) == f"{HEADING}\n\n**Nothing changes in the clusters.**"
 
 
-def test_table_risks_and_images_come_before_the_diffs_and_each_risk_appears_once():
+def test_dangers_table_and_images_come_before_the_diffs_and_each_risk_appears_once():
     old = manifest(containers=[{"name": "web", "image": "web:1.0"}])
     new = manifest(containers=[{"name": "web", "image": "web:1.1"}], hostPID=True)
     report = make_report((old, new, "a"), (old, new, "b"))
     text = markdown(report)
     parts = (
-        "| `lab/a`, `lab/b` (each) | 1 |",
         "`pod-nearer-to-node`",
+        "| `lab/a`, `lab/b` (each) | 1 |",
         "| `web` | `1.0` | `1.1` |",
         "```diff",
     )
