@@ -71,10 +71,9 @@ def chart_files(tree: Tree, path: str, cache: Cache, local_packages: LocalPackag
     """Return the files of the chart in a directory. Like Argo CD, get its dependencies if one is missing."""
     files = tree.read_directory(path)
     dependencies = declared_dependencies(tree, path)
-    vendored = {file: _subchart_name(file, files[file]) for file in files if _SUBCHART.fullmatch(file)}
-    if all(text(dependency, "name") in vendored.values() for dependency in dependencies):
+    if _vendored_versions(files, dependencies) is not None:
         return files
-    for file in vendored:
+    for file in list(filter(_SUBCHART.fullmatch, files)):
         if file.endswith(".tgz"):
             del files[file]
     for dependency in _locked(tree, path, dependencies):
@@ -86,6 +85,25 @@ def chart_files(tree: Tree, path: str, cache: Cache, local_packages: LocalPackag
         elif repository:
             files[archive] = cache.chart(repository, name, version)
     return files
+
+
+def vendored_versions(tree: Tree, path: str) -> dict[str, set[str]]:
+    """Return the versions of each subchart in `charts/`, if Argo CD uses these whatever Chart.yaml says."""
+    return _vendored_versions(tree.read_directory(path), declared_dependencies(tree, path)) or {}
+
+
+def _vendored_versions(
+    files: Mapping[str, bytes], dependencies: list[Mapping[str, Any]]
+) -> dict[str, set[str]] | None:
+    """Return None if a dependency is missing."""
+    versions: dict[str, set[str]] = {}
+    for file in filter(_SUBCHART.fullmatch, files):
+        content = (
+            unpack_chart(files[file], file).get("Chart.yaml", b"") if file.endswith(".tgz") else files[file]
+        )
+        subchart = read_mapping(content, file)
+        versions.setdefault(text(subchart, "name"), set()).add(str(subchart.get("version")))
+    return versions if all(text(each, "name") in versions for each in dependencies) else None
 
 
 def chart_directories(tree: Tree, path: str) -> Iterator[str]:
@@ -132,12 +150,6 @@ def _as_helm_serializes(dependency: Mapping[str, Any]) -> dict[str, Any]:
     fields = {key: json.loads(json.dumps(dependency.get(key), sort_keys=True)) for key in _DEPENDENCY_FIELDS}
     fields["version"] = str(fields["version"] or "")
     return {key: value or "" for key, value in fields.items() if value or key in ("name", "repository")}
-
-
-def _subchart_name(file: str, content: bytes) -> str:
-    if file.endswith(".tgz"):
-        content = unpack_chart(content, file).get("Chart.yaml", b"")
-    return text(read_mapping(content, file), "name")
 
 
 def _pack(files: Mapping[str, bytes]) -> bytes:

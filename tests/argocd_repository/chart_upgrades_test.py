@@ -110,3 +110,17 @@ def test_version_of_an_included_chart_is_listed_even_without_the_chart(repositor
     report = repository.diff({"apps/shop.yaml": application(), **files("3.2.0")}, files(version))
     assert [risk["rule"] for risk in report["risks"]] == rules
     assert f"db (chart): 3.2.0 -> {version} in eu" in printed(repository)
+
+
+@pytest.mark.parametrize("is_updated", [False, True])
+def test_new_dependency_version_counts_only_if_the_vendored_chart_has_it(repository, is_updated):
+    def vendored(version):
+        return {"out/shop/charts/lib/Chart.yaml": {"apiVersion": "v2", "name": "lib", "version": version}}
+
+    def requiring(version):
+        return chart(dependencies=[{"name": "lib", "version": version}])
+
+    before = {"apps/shop.yaml": application(), **requiring("1.0.0"), **vendored("1.0.0")}
+    repository.diff(before, {**requiring("1.1.0"), **vendored("1.1.0" if is_updated else "1.0.0")})
+    output = printed(repository)
+    assert ("1.0.0 -> 1.1.0" in output, "helm dependency update" in output) == (is_updated, not is_updated)

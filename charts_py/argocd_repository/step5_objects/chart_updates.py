@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 from charts_py.argocd_repository.step1_git_tree.contents import Contents
+from charts_py.argocd_repository.step1_git_tree.snapshot import parent_of
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement
 from charts_py.argocd_repository.step5_objects.selection import Selection
 from charts_py.contract.accessors import entries, text
@@ -15,38 +16,64 @@ from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.image_reference import Image
 from charts_py.contract.risks import RiskRule
 from charts_py.inputs.kustomizations import FILE_NAMES
+from charts_py.renderers.chart import vendored_versions
+from charts_py.renderers.errors import NotRenderedError
 from charts_py.review.model import ChartUpdate, Report
+from charts_py.review.unused_inputs.check import UnusedInput
 
 _FILES: Final = ("Chart.yaml", "requirements.yaml", *FILE_NAMES)
 
 
 def with_chart_updates(report: Report, selection: Selection, placement: ClusterPlacement) -> Report:
     """Add the updates and their notices, even if a chart is not available for rendering."""
-    updates = sorted(set(_find_updates(selection, placement)))
-    notices = []
-    for old, new, _ in updates:
+    updates = set()
+    risks = []
+    after = selection.revisions[-1]
+    for path, old, new in _edited_versions(selection):
+        readers = [target for target in selection.affected[after] if path in target.inputs]
+        if readers and (archived := _unchanged_archive(selection, path, new)):
+            risk = Finding(
+                RiskRule.VALUE_UNUSED,
+                f"the version {new.tag} of {new.name} has no effect, because Argo CD uses "
+                f"{archived} from charts/",
+                "run helm dependency update, and commit the result",
+            )
+            risks.append(UnusedInput(path, risk).file_risk(after.contents.settings.waivers))
+            continue
+        for target in readers:
+            updates.add(ChartUpdate(old, new, placement.cluster_of_target(target) or target.directory))
+
+    for old, new, _ in sorted(updates):
         if old.major is not None and new.major is not None and new.major > old.major:
             consequence = f"{old.tag} to {new.tag} is a major upgrade of the chart {new.name}"
-            notices.append(
+            risks.append(
                 Finding(
                     RiskRule.MAJOR_VERSION, consequence, "read the upgrade notes", severity=Severity.NOTICE
                 )
             )
-    return replace(report, chart_updates=updates, risks=[*report.risks, *dict.fromkeys(notices)])
+    return replace(report, chart_updates=sorted(updates), risks=[*report.risks, *dict.fromkeys(risks)])
 
 
-def _find_updates(selection: Selection, placement: ClusterPlacement) -> Iterator[ChartUpdate]:
+def _edited_versions(selection: Selection) -> Iterator[tuple[str, Image, Image]]:
     before, after = selection.revisions
-    for path in selection.changed_paths:
-        if posixpath.basename(path) not in _FILES:
-            continue
-        old, new = _charts_in(before.contents, path), _charts_in(after.contents, path)
-        changed = [key for key in old.keys() & new.keys() if old[key] != new[key]]
+    for path in sorted(selection.changed_paths):
+        if posixpath.basename(path) in _FILES:
+            old, new = _charts_in(before.contents, path), _charts_in(after.contents, path)
+            yield from ((path, old[key], new[key]) for key in old if key in new and old[key] != new[key])
 
-        for target in selection.affected[after]:
-            if path in target.inputs:
-                location = placement.cluster_of_target(target) or target.directory
-                yield from (ChartUpdate(old[key], new[key], location) for key in changed)
+
+def _unchanged_archive(selection: Selection, path: str, chart: Image) -> str:
+    """Return the other version of a dependency that the chart contains before and after the change, or ""."""
+    if posixpath.basename(path) in FILE_NAMES:
+        return ""
+    try:
+        old, new = (
+            vendored_versions(each.contents.snapshot.tree, parent_of(path)).get(chart.name, set())
+            for each in selection.revisions
+        )
+    except NotRenderedError:
+        return ""  # Rendering reports the error.
+    return min(new, default="") if old == new and chart.tag not in new else ""
 
 
 def _charts_in(contents: Contents, path: str) -> dict[str, Image]:
