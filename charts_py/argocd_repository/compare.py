@@ -87,7 +87,8 @@ def _require_manifests(revisions: Sequence[RepositoryRevision]) -> None:
         directory = revisions[-1].contents.snapshot.directory
         raise UserError(
             f"{directory} contains no Kubernetes manifests, either now or at the base commit; pass "
-            "the directory of your manifests, kustomizations or charts to --directory"
+            "the directory of your manifests, kustomizations or charts to --directory. If the repository "
+            "has only values files, its Applications are defined elsewhere; commit a copy of them here"
         )
 
 

@@ -11,7 +11,7 @@ from charts_py.argocd_repository.settings import Settings
 from charts_py.argocd_repository.step1_git_tree.contents import Contents
 from charts_py.argocd_repository.step1_git_tree.search import search, search_differences
 from charts_py.argocd_repository.step1_git_tree.snapshot import Snapshot
-from charts_py.argocd_repository.step2_roots.both_revisions import retired_roots, shared_roots
+from charts_py.argocd_repository.step2_roots.both_revisions import broken_roots, retired_roots, shared_roots
 from charts_py.argocd_repository.step2_roots.roots import disabled_definitions, find_roots
 from charts_py.argocd_repository.step3_applications.applications import Definition
 from charts_py.argocd_repository.step3_applications.expansion import configures_argocd, expand_definitions
@@ -159,7 +159,12 @@ def _definitions_in(revision: RepositoryRevision, target: Target) -> Iterator[De
     objects: Iterable[SourceObject] = output.objects
     if output.error is not None:
         # If a kustomization cannot be built, its resources are the best evidence of its Applications.
-        objects = _written_objects(revision.contents, target.inputs)
+        paths: Set[str] = target.inputs
+        if target.application is None:
+            # The files that an Application renders are known better, such as with their namespace.
+            synced = [each for each in revision.targets if each.application and each.inputs & paths]
+            paths -= inputs_of(each for each in synced if revision.reader.output(each).error is None)
+        objects = _written_objects(revision.contents, paths)
 
     is_target_in_scope = revision.in_scope(target)
     for path, document in objects:
@@ -212,4 +217,4 @@ def _retire_roots(revision: RepositoryRevision, other: RepositoryRevision) -> No
         revision.retired |= retired
         _discover(revision)
         # The files that only a retired root deployed are not deployed either.
-        retired = revision.roots - former_roots - other.roots - revision.retired
+        retired = revision.roots - former_roots - other.roots - revision.retired - broken_roots(revision)

@@ -72,6 +72,11 @@ class RepositoryRevision:
     def unreadable_sets(self) -> Mapping[Definition, UnsupportedApplicationSetError]:
         return self.expanded.unreadable_sets
 
+    @property
+    def syncs_itself(self) -> bool:
+        """Whether any Application of the repository reads one of its files."""
+        return any(target.application and target.inputs for target in self.targets)
+
     def has_url(self, url: str) -> bool:
         return self.local_repository.has_url(url)
 

@@ -36,9 +36,11 @@ def apply(report: Report, settings: Settings) -> Report:
     return replace(report, verdicts=sort_verdicts(verdicts), not_evaluated=not_evaluated, risks=risks)
 
 
-def waiver_of_entry(entry: NotEvaluated, settings: Settings) -> Waiver | None:
+def waiver_of_entry(
+    entry: NotEvaluated, settings: Settings, rule: RiskRule = RiskRule.NOT_EVALUATED
+) -> Waiver | None:
     names = filter(None, (entry.file, entry.application))
-    return find_waiver(settings.waivers, RiskRule.NOT_EVALUATED, *names, today=utc_today())
+    return find_waiver(settings.waivers, rule, *names, today=utc_today())
 
 
 def with_settings_change(report: Report, old_content: bytes | None, new_content: bytes | None) -> Report:

@@ -16,7 +16,6 @@ from tests.argocd_repository.manifests import (
     dangers,
     deployment,
     effects,
-    not_evaluated,
     volume,
 )
 
@@ -96,19 +95,6 @@ def test_removed_application_leaves_no_top_level_kustomization_behind(repository
     }
 
 
-def test_kustomization_that_breaks_is_not_evaluated_and_neither_is_its_repair(repository):
-    broken = {KUSTOMIZATION: {"resources": ["missing.yaml"]}}
-    report = repository.diff(KUSTOMIZED, broken)
-    assert (not_evaluated(report), report["verdicts"]) == ({(KUSTOMIZATION, "shop")}, [])
-    assert repository.run("validate", "out")[0] == 1
-    report = repository.diff({}, {KUSTOMIZATION: RESOURCES})
-    assert (effects(report), repository.diff_exit_code()) == (
-        {(VOLUME, CREATED, "eu"), (WEB, CREATED, "eu")},
-        1,
-    )
-    assert "invalid at the base commit" in report["files"][0]["reason"]
-
-
 def test_edited_lines_of_the_values_are_the_causes(repository):
     before = {**CHART, "apps/shop.yaml": application("out/chart")}
     report = repository.diff(before, {"out/chart/values.yaml": "# Settings\nreplicas: 7\nstorage: true\n"})
@@ -168,13 +154,6 @@ def test_applications_that_a_chart_produces_are_followed(repository, root):
         (VOLUME, PRUNED, "eu"),
         (WEB, PRUNED, "eu"),
     }
-
-
-def test_chart_of_applications_that_breaks_deletes_nothing(repository):
-    report = repository.diff(
-        {**SHOP, **chart_of_applications("shop")}, {"out/apps/templates/new.yaml": "{{ end }}"}
-    )
-    assert (not_evaluated(report), report["verdicts"]) == ({("out/apps/templates/new.yaml", "")}, [])
 
 
 def test_application_that_manages_itself_uses_its_patched_children(repository):

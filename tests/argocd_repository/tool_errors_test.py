@@ -78,7 +78,7 @@ CASES = {
 def test_error_of_a_tool_quotes_no_secret(repository, files, explanation):
     before = {"out/web.yaml": deployment(), "apps/web.yaml": application("out", name="web")}
     report = repository.diff(before, {"apps/shop.yaml": application(), **files})
-    for messages in (report["not_evaluated"], repository.validate({})["findings"]):
+    for messages in (report["risks"] + report["not_evaluated"], repository.validate({})["findings"]):
         output = json.dumps(messages)
         assert explanation in output
         for part in (*SECRET.split("-"), base64.b64encode(SECRET.encode()).decode()[:8]):

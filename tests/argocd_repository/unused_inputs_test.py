@@ -140,5 +140,4 @@ def test_unavailable_dependency_does_not_hide_a_missing_values_file(repository):
     dependency = "\ndependencies: [{name: cache, version: 1.0.0, repository: 'https://charts.example.com'}]"
     before = {**SHOP, "out/shop/Chart.yaml": SHOP["out/shop/Chart.yaml"] + dependency}
     report = repository.diff(before, helm_application(valueFiles=["prod.yaml"]))
-    reasons = [entry["reason"] for entry in report["not_evaluated"]]
-    assert "the values file out/shop/prod.yaml does not exist" in reasons
+    assert "the values file out/shop/prod.yaml does not exist" in report["risks"][0]["consequence"]

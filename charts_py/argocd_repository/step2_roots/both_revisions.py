@@ -1,4 +1,4 @@
-"""Use one revision as evidence about the roots of the other. No I/O.
+"""Use one revision as evidence about the roots of the other.
 
 If a change removes an Application, nothing reads its files any more. They must not become roots, or the
 report would miss that their objects are removed.
@@ -13,7 +13,22 @@ from charts_py.argocd_repository.step4_sources.targets import inputs_of
 def retired_roots(revision: RepositoryRevision, other: RepositoryRevision) -> set[str]:
     """Return the roots of `revision` that are not deployed, because a source deploys them in `other`."""
     deployed_by_other = _files_of_sources(revision, other) | _moved_definitions(revision, other)
-    return (deployed_by_other & revision.roots) - other.roots - revision.retired
+    return (deployed_by_other & revision.roots) - other.roots - revision.retired - broken_roots(revision)
+
+
+def broken_roots(revision: RepositoryRevision) -> set[str]:
+    """Return the edited roots that may define Applications, and that fail to render.
+
+    Such a root can seem to have lost its Application, if it defines that Application itself.
+    """
+    files = set()
+    for target in revision.targets:
+        is_edited_root = not target.application and not revision.run.changed_paths.isdisjoint(target.inputs)
+        if is_edited_root and revision.may_configure_argocd(target):
+            error = revision.reader.output(target).error
+            if error is not None and error.is_broken:
+                files.add(revision.file_of(target))
+    return files
 
 
 def shared_roots(revision: RepositoryRevision, other: RepositoryRevision) -> set[str]:

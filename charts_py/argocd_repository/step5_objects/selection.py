@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+from functools import cached_property
 from itertools import chain
 from typing import Final
 
@@ -15,6 +17,16 @@ from charts_py.contract.manifest import Manifest
 from charts_py.renderers.errors import NotRenderedError
 
 
+class Outcome(Enum):
+    """What a change does to a source whose objects cannot be compared."""
+
+    UNKNOWN = auto()
+    BROKEN = auto()
+    """Argo CD can no longer render it."""
+    REPAIRED = auto()
+    """Argo CD can render it again. What the clusters have from before it broke is unknown."""
+
+
 @dataclass(frozen=True, kw_only=True)
 class RenderFailure:
     """An affected target whose objects cannot be compared."""
@@ -22,6 +34,7 @@ class RenderFailure:
     revision: RepositoryRevision
     target: Target
     error: NotRenderedError
+    outcome: Outcome = Outcome.UNKNOWN
 
 
 class Selection:
@@ -34,7 +47,9 @@ class Selection:
         """The targets of each revision that concern the directory."""
         self.affected: Final = self._affected_targets()
         """Those of them that the change can affect."""
-        self.failures: Final[list[RenderFailure]] = []
+        self.failures: list[RenderFailure] = []
+        self.repaired_files: Final = set(filter(self._is_repaired, changed_paths))
+        """The plain manifests that only the base commit has in an invalid form."""
 
         before, after = revisions
         old_sets = {definition.identity for definition in before.unreadable_sets}
@@ -44,6 +59,7 @@ class Selection:
         self._unknown_inputs: set[str] = set()
 
         rendered = self._render()
+        self.failures = self._with_outcomes(self.failures)
         self.targets: Final = self._comparable_targets(rendered)
 
     def is_uncertain(self, application: DiscoveredApplication) -> bool:
@@ -52,7 +68,7 @@ class Selection:
             definition = ancestor.definition
             if definition.source in self._errors or definition.identity in self._half_known_sets:
                 return True
-            if definition.identity.kind in self.changed_template_kinds(definition.path):
+            if self._is_half_read(definition.path, definition.identity.kind):
                 return True
         return False
 
@@ -60,7 +76,21 @@ class Selection:
         """Return whether an object that only one revision has may be in an unread part of the other."""
         if placed.path in self._unknown_inputs and placed.target is None:
             return True
-        return placed.identity.kind in self.changed_template_kinds(placed.path)
+        return self._is_half_read(placed.path, placed.identity.kind)
+
+    def _is_half_read(self, path: str, kind: str) -> bool:
+        return path in self.repaired_files or kind in self.changed_template_kinds(path)
+
+    def _is_repaired(self, path: str) -> bool:
+        old, new = (revision.contents for revision in self.revisions)
+        is_applied = path in self.revisions[0].roots and old.is_plain_file(path)
+        if not is_applied and path not in self._plain_files_at_base:
+            return False
+        return bool(old.file(path).errors and new.file(path).documents and not new.file(path).errors)
+
+    @cached_property
+    def _plain_files_at_base(self) -> set[str]:
+        return {path for target in self.affected[self.revisions[0]] for path in target.plain_files or ()}
 
     def changed_template_kinds(self, path: str) -> set[str]:
         """Return the kinds of the templates in a file that no source reads, unless they are unchanged."""
@@ -104,13 +134,40 @@ class Selection:
         if target.application and target.directory in revision.missing_directories(target.application):
             return  # The source is known to have no objects.
 
-        if error.is_broken and revision is self.revisions[0]:
-            # The repaired objects are shown as new. What the cluster still has from earlier is unknown.
-            error = invalid_at_base(error.clauses()[0])
-        else:
-            self._errors[target.owner] = error
-            self._unknown_inputs |= target.inputs
+        self._errors[target.owner] = error
+        self._unknown_inputs |= target.inputs
         self.failures.append(RenderFailure(revision=revision, target=target, error=error))
+
+    def _with_outcomes(self, failures: Sequence[RenderFailure]) -> list[RenderFailure]:
+        rated = [replace(failure, outcome=self._outcome(failure)) for failure in failures]
+        known = {failure.target.owner for failure in rated if failure.outcome is not Outcome.UNKNOWN}
+
+        def only_seems_affected(target: Target) -> bool:
+            """The Applications of a broken source are missing from one revision, although they remain."""
+            sources = {ancestor.definition.source for ancestor in target.lineage} - {target.owner}
+            return bool(sources & known) and self.changed_paths.isdisjoint(target.inputs)
+
+        return [failure for failure in rated if not only_seems_affected(failure.target)]
+
+    def _outcome(self, failure: RenderFailure) -> Outcome:
+        """Tell a proven fault from a source that failed before too, or whose settings are a guess."""
+        target = failure.target
+        if not failure.error.is_broken or any(each.has_placeholders for each in target.lineage):
+            return Outcome.UNKNOWN
+
+        before, after = self.revisions
+        other = before if failure.revision is after else after
+        counterparts = [each for each in self.affected[other] if _is_same_source(each, target)]
+        errors = [other.reader.output(each).error for each in counterparts]
+        renders_in_other = bool(errors) and not any(errors)
+        if failure.revision is before:
+            return Outcome.REPAIRED if renders_in_other else Outcome.UNKNOWN
+        if renders_in_other:
+            return Outcome.BROKEN
+
+        is_guess = target.application is None or after.guessed_installation(target)
+        failed_before = any(error is not None and error.is_broken for error in errors)
+        return Outcome.UNKNOWN if is_guess or failed_before else Outcome.BROKEN
 
     def _comparable_targets(
         self, rendered: dict[RepositoryRevision, list[Target]]
@@ -134,6 +191,11 @@ class Selection:
     def _record_omission(self, revision: RepositoryRevision, target: Target) -> None:
         if self.changed_paths.isdisjoint(target.inputs) or revision.reader.output(target).error:
             return
+        for failure in self.failures:
+            # A source that defines its own Application is a root in the revision in which it fails.
+            covers_source = failure.outcome is not Outcome.UNKNOWN or failure.target.application is None
+            if covers_source and _is_same_source(failure.target, target):
+                return
         owners = (target.owner, *(ancestor.definition.source for ancestor in target.lineage))
         error = next(filter(None, map(self._errors.get, owners)), _UNCERTAIN_APPLICATION)
         self.failures.append(RenderFailure(revision=revision, target=target, error=error))
@@ -144,11 +206,11 @@ _UNCERTAIN_APPLICATION: Final = NotRenderedError(
 )
 
 
-def invalid_at_base(cause: str) -> NotRenderedError:
-    return NotRenderedError(
-        f"The source is invalid at the base commit, so removed objects are unknown: {cause}.",
-        "Compare with the last commit that Argo CD synced.",
-    )
+def _is_same_source(one: Target, other: Target) -> bool:
+    if one.owner == other.owner:
+        return True
+    has_root = one.application is None or other.application is None
+    return has_root and (one.directory, one.owner.installation) == (other.directory, other.owner.installation)
 
 
 def _relevant_targets(revisions: Sequence[RepositoryRevision]) -> dict[RepositoryRevision, list[Target]]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Set
+from dataclasses import replace
 from itertools import chain
 from typing import Final, NamedTuple
 
@@ -20,7 +21,7 @@ from charts_py.argocd_repository.step3_applications.path_patterns import pattern
 from charts_py.argocd_repository.step3_applications.repository_urls import repository_name
 from charts_py.argocd_repository.step4_sources.targets import Target, inputs_of
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement
-from charts_py.argocd_repository.step5_objects.selection import Selection, invalid_at_base
+from charts_py.argocd_repository.step5_objects.selection import Outcome, RenderFailure, Selection
 from charts_py.argocd_repository.step6_accounting import suggestions
 from charts_py.argocd_repository.step6_accounting.file_states import EvaluationGap
 from charts_py.argocd_repository.step6_accounting.missing_clusters import (
@@ -38,6 +39,11 @@ LIST_INSTALLATIONS: Final = f"list each installation of the chart under rootChar
 REVIEW_MANUALLY: Final = "review the change manually"
 _COMPARE_REVISIONS: Final = "check out the new revision, and compare it with the old one"
 _ADD_REMOTES: Final = "if both are mirrors of this repository, add each of its URLs with git remote add"
+DEFINED_ELSEWHERE: Final = EvaluationGap(
+    reason="the Applications that deploy this repository are defined elsewhere, so NovaCron cannot tell how "
+    "they use these files",
+    remedy=f"commit a copy of the Applications to any directory of this repository, or {EXCLUDE_ADVICE}",
+)
 
 
 class Failure(NamedTuple):
@@ -124,16 +130,40 @@ def _sources_not_rendered(selection: Selection) -> Iterator[Failure]:
         files: Set[str] = selection.changed_paths & inputs_of(by_request[target.request_key])
         if not files:
             files = _files_of_target(selection, failure.revision, target)
-        yield Failure(files, render_obstacle(target, failure.error))
+        yield Failure(files, _failure_obstacle(selection, failure))
+
+
+def _failure_obstacle(selection: Selection, failure: RenderFailure) -> EvaluationGap:
+    before, after = selection.revisions
+    if failure.error is UNUSED_CHART and not (before.syncs_itself or after.syncs_itself):
+        return DEFINED_ELSEWHERE
+    obstacle = replace(render_obstacle(failure.target, failure.error), outcome=failure.outcome)
+    if failure.outcome is Outcome.BROKEN:
+        return replace(obstacle, remedy=failure.error.clauses()[1])
+    return _at_base(obstacle) if failure.revision is before and failure.error.is_broken else obstacle
+
+
+def _at_base(obstacle: EvaluationGap) -> EvaluationGap:
+    """Describe a source that was broken before the change."""
+    if obstacle.outcome is Outcome.REPAIRED:
+        return obstacle
+    reason = f"the source is invalid at the base commit, so removed objects are unknown: {obstacle.reason}"
+    return replace(obstacle, reason=reason, remedy="compare with the last commit that Argo CD synced")
 
 
 def _files_invalid_at_base(selection: Selection) -> Iterator[Failure]:
     before = selection.revisions[0]
+    invalid = {(path, "") for path in selection.repaired_files & before.roots}
     for target in selection.affected[before]:
-        for problem in before.reader.output(target).problems:
-            if problem.location.file in selection.changed_paths:
-                error = invalid_at_base(f"Argo CD cannot read {problem.location.file}")
-                yield Failure({problem.location.file}, render_obstacle(target, error))
+        problems = before.reader.output(target).problems
+        invalid.update((problem.location.file, target.application_name) for problem in problems)
+
+    for path, application in sorted(invalid):
+        if path in selection.changed_paths:
+            outcome = Outcome.REPAIRED if path in selection.repaired_files else Outcome.UNKNOWN
+            reason = f"Argo CD cannot read {path}"
+            obstacle = EvaluationGap(reason=reason, remedy="", application=application, outcome=outcome)
+            yield Failure({path}, _at_base(obstacle))
 
 
 def _changed_unread_inputs(selection: Selection) -> Iterator[Failure]:
@@ -184,7 +214,7 @@ def _unreadable_roots(selection: Selection, placement: ClusterPlacement) -> Iter
         is_invalid = any(
             path in each.roots and each.contents.file(path).errors for each in selection.revisions
         )
-        if is_invalid or selection.changed_template_kinds(path):
+        if (is_invalid and path not in selection.repaired_files) or selection.changed_template_kinds(path):
             obstacle = EvaluationGap(
                 reason="the file has a document that is a template, a patch, encrypted or invalid",
                 remedy=f"commit final manifests, or {EXCLUDE_ADVICE}",

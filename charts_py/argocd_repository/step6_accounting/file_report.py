@@ -8,14 +8,19 @@ from charts_py.argocd_repository.revision import RepositoryRevision
 from charts_py.argocd_repository.step1_git_tree.snapshot import is_below
 from charts_py.argocd_repository.step3_applications.expansion import ARGOCD_KINDS
 from charts_py.argocd_repository.step5_objects.placement import PlacedManifest
-from charts_py.argocd_repository.step5_objects.selection import Selection
+from charts_py.argocd_repository.step5_objects.selection import Outcome, Selection
 from charts_py.argocd_repository.step6_accounting import notes, suggestions
 from charts_py.argocd_repository.step6_accounting.file_states import Evidence, decide
 from charts_py.argocd_repository.waivers import waiver_of_entry
-from charts_py.contract.finding import Severity
+from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
+from charts_py.contract.program.wording import join_truncated
+from charts_py.contract.risks import RiskRule
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import utc_today
 from charts_py.review.model import NotEvaluated, OtherFile, Report, Verdict
+from charts_py.review.rules.applications import broken_source_risk, repaired_source_risk
 from charts_py.review.waivers import waive_risks
 
 
@@ -32,6 +37,7 @@ def build_report(
     files = []
     other_files = []
     not_evaluated = set()
+    known: dict[Outcome, list[NotEvaluated]] = {Outcome.BROKEN: [], Outcome.REPAIRED: []}
     suggested = [*_working_installations(selection), *_exclusions(after, changed, verdicts)]
     for evidence in all_evidence:
         decision = decide(evidence)
@@ -47,6 +53,9 @@ def build_report(
                 reason=obstacle.reason,
                 remedy=obstacle.remedy,
             )
+            if obstacle.outcome in known:
+                known[obstacle.outcome].append(entry)
+                continue
             not_evaluated.add(entry)
             if obstacle.suggestion and not waiver_of_entry(entry, after.contents.settings):
                 suggested.append(obstacle.suggestion)
@@ -56,10 +65,33 @@ def build_report(
         files=files,
         other_files=other_files,
         not_evaluated=sorted(not_evaluated),
+        risks=[*_broken_risks(known[Outcome.BROKEN], after), *_repair_risks(known[Outcome.REPAIRED])],
         notes=list(notes.change_notes(selection, changed, files, full=full)),
         suggested_settings=suggestions.settings_text(suggested),
         location_noun="Cluster",
     )
+
+
+def _broken_risks(entries: Sequence[NotEvaluated], after: RepositoryRevision) -> Iterator[Finding]:
+    def outcome(entry: NotEvaluated) -> tuple[str, str, Waiver | None]:
+        return (
+            entry.reason,
+            entry.remedy,
+            waiver_of_entry(entry, after.contents.settings, RiskRule.OBJECT_REFUSED),
+        )
+
+    for (reason, remedy, waiver), group in group_by(entries, outcome).items():
+        risk = broken_source_risk(_source_names(group), reason, remedy)
+        yield risk.waived(waiver.expires, waiver.reason) if waiver else risk
+
+
+def _repair_risks(entries: Sequence[NotEvaluated]) -> list[Finding]:
+    return [repaired_source_risk(_source_names(entries))] if entries else []
+
+
+def _source_names(entries: Sequence[NotEvaluated]) -> str:
+    names = sorted({entry.application or entry.file for entry in entries})
+    return f"the source of {join_truncated(names, notes.MAX_NAMES)}"
 
 
 def _working_installations(selection: Selection) -> list[suggestions.Suggestion]:

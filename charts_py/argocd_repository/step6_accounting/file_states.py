@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from charts_py.argocd_repository import settings
+from charts_py.argocd_repository.step5_objects.selection import Outcome
 from charts_py.argocd_repository.step6_accounting.suggestions import Suggestion
 from charts_py.review.model import ChangedFile, FileState
 
@@ -23,6 +24,7 @@ class EvaluationGap:
     application: str = ""
     suggestion: Suggestion | None = None
     """The setting that would remove the obstacle."""
+    outcome: Outcome = Outcome.UNKNOWN
 
 
 @dataclass(frozen=True, kw_only=True)

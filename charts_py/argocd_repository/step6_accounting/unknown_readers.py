@@ -25,6 +25,7 @@ from charts_py.argocd_repository.step4_sources.possible_inputs import TOOL_INPUT
 from charts_py.argocd_repository.step4_sources.targets import Target, inputs_of
 from charts_py.argocd_repository.step6_accounting import suggestions
 from charts_py.argocd_repository.step6_accounting.failures import (
+    DEFINED_ELSEWHERE,
     LIST_INSTALLATIONS,
     REVIEW_MANUALLY,
     cluster_obstacle,
@@ -260,9 +261,7 @@ def _applications_defined_elsewhere(revision: RepositoryRevision) -> Iterator[Un
     if revision.has_all_applications:
         return
     submodules = revision.contents.snapshot.tree.submodules
-    obstacle = EvaluationGap(
-        reason="the file looks like the input of another tool, and no Application says how it is used",
-        remedy=f"add its Application, or {EXCLUDE_ADVICE}",
-    )
-    if not any(target.application and target.inputs for target in revision.targets):
-        yield UnknownReader(obstacle, lambda path: path in submodules or bool(TOOL_INPUT.fullmatch(path)))
+    if not revision.syncs_itself:
+        yield UnknownReader(
+            DEFINED_ELSEWHERE, lambda path: path in submodules or bool(TOOL_INPUT.fullmatch(path))
+        )

@@ -35,17 +35,24 @@ _TEMPLATE: Final = Path(__file__).with_name("page.html")
 
 def summary(report: Report) -> str:
     """Return one line with the number of objects for each effect, and of unevaluated files."""
-    if not report.not_evaluated:
-        return _object_totals(report)
-    files = pluralize(len({entry.file for entry in report.not_evaluated}), "file")
-    if not report.verdicts:
-        return f"{files} not evaluated, so the effects of this change are unknown"
-    return f"{_object_totals(report)}; {files} not evaluated"
+    clauses = []
+    if any(risk.rule is RiskRule.OBJECT_REFUSED for risk in report.risks):
+        clauses.append("the change breaks a source")
+    if report.verdicts or not (clauses or report.not_evaluated):
+        clauses.append(_object_totals(report))
+    if report.not_evaluated:
+        files = pluralize(len({entry.file for entry in report.not_evaluated}), "file")
+        consequence = "" if clauses else ", so the effects of this change are unknown"
+        clauses.append(f"{files} not evaluated{consequence}")
+    return "; ".join(clauses)
 
 
 def _file_totals(report: Report) -> str:
     """Say why a report has no objects."""
-    if any(risk.rule is RiskRule.NOT_EVALUATED for risk in report.risks):
+    severities = {risk.severity for risk in report.risks if risk.rule is RiskRule.NOT_EVALUATED}
+    if Severity.WARNING in severities:
+        return "the change repairs a source, whose objects are not compared"
+    if severities:
         return "a waived change was not evaluated, so its effects are unknown"
     if not report.other_files:
         return "the generated manifests are unchanged" if report.risks else "nothing changes in the clusters"
@@ -95,7 +102,7 @@ class UnevaluatedGroup(NamedTuple):
 
 
 def unevaluated_groups(report: Report) -> Iterator[UnevaluatedGroup]:
-    # A broken root source leaves all of its remote charts unevaluated, and a long list is truncated.
+    # A long list is truncated, and most of its entries are usually remote charts.
     faults_first = sorted(report.not_evaluated, key=lambda entry: "--fetch" in entry.remedy)
     groups = group_by(faults_first, lambda entry: (entry.reason, entry.remedy))
     for (reason, remedy), entries in groups.items():

@@ -38,6 +38,22 @@ def emptied_risks(review: ObjectReview) -> tuple[Finding, ...]:
     return (Finding(RiskRule.APPLICATION_EMPTIED, consequence, fix),)
 
 
+def broken_source_risk(source: str, error: str, fix: str) -> Finding:
+    """Return the risk of a change after which Argo CD cannot render `source`, a noun phrase."""
+    return Finding(
+        RiskRule.OBJECT_REFUSED, f"Argo CD cannot render {source}, so it stops syncing: {error}", fix
+    )
+
+
+def repaired_source_risk(source: str) -> Finding:
+    return Finding(
+        RiskRule.NOT_EVALUATED,
+        f"the change repairs {source}, which is broken at the base commit, so its objects are not compared",
+        "check what changed since the last commit that Argo CD synced, because the next sync applies it all",
+        severity=Severity.WARNING,
+    )
+
+
 def delete_hook_risks(objects: Iterable[Manifest]) -> tuple[Finding, ...]:
     """Return the risks of deleting an Application whose sources contain these objects."""
     hooks = set()
