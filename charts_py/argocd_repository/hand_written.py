@@ -14,6 +14,7 @@ from charts_py.argocd_repository.step1_git_tree.snapshot import Snapshot
 from charts_py.argocd_repository.step3_applications.applications import DiscoveredApplication
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.contract.argocd import pruning
+from charts_py.contract.finding import Finding, synth_warning
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.repository import ARGOCD, GENERATED
@@ -93,23 +94,25 @@ class HandWritten:
             )
         return takeovers
 
-    def overlap_warnings(self, generated: Collection[LiveKey]) -> Iterator[str]:
-        """Yield a line for each Application that also delivers objects of the fleet."""
+    def overlap_warnings(self, generated: Collection[LiveKey]) -> Iterator[Finding]:
+        """Yield a warning for each Application that also delivers objects of the fleet."""
         shared: dict[str, set[str]] = {}
         try:
             deliveries, _ = self._deliveries(self._working_tree)
         except UserError:
-            yield f"the hand-written Applications cannot be read; run novacron validate {ARGOCD} to see why"
+            yield synth_warning(
+                "the hand-written Applications cannot be read", f"run novacron validate {ARGOCD} to see why"
+            )
             return
         for key, placed in deliveries.items():
             if key in generated and placed.application is not None:
                 name = f"{placed.application.name} ({placed.application.file})"
                 shared.setdefault(name, set()).add(str(placed.identity))
         for name, objects in sorted(shared.items()):
-            yield (
+            yield synth_warning(
                 f"the Application {name} also delivers {join_truncated(sorted(objects), 3)}, so it and "
-                "NovaCron's Application would revert each other; remove its finalizer, let that sync, and "
-                "then delete it"
+                "NovaCron's Application would revert each other",
+                "remove its finalizer, let that sync, and then delete it",
             )
 
     def _deliveries(

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from charts_py.contract.program.terminal import escape_line
+from charts_py.contract.finding import Finding
 from charts_py.generated_files.hand_written_files import hand_written_files
 from charts_py.output.write_plan import WritePlan
 from charts_py.review.fleet.planned_writes import change_warnings, planned_objects
 
 
-def synth_warnings(root: Path, plans: Sequence[WritePlan]) -> list[str]:
+def synth_warnings(root: Path, plans: Sequence[WritePlan]) -> list[Finding]:
     warnings = change_warnings(root, plans)
     if hand_written := hand_written_files(root):
         # Imported here, because most fleets have no hand-written Applications.
@@ -19,5 +19,5 @@ def synth_warnings(root: Path, plans: Sequence[WritePlan]) -> list[str]:
         from charts_py.renderers.cache import Cache
 
         applications = HandWritten(root, hand_written, Cache())
-        warnings += map(escape_line, applications.overlap_warnings(planned_objects(root, plans)))
+        warnings += applications.overlap_warnings(planned_objects(root, plans))
     return warnings

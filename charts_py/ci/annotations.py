@@ -6,7 +6,7 @@ import posixpath
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from charts_py.synth.warning_text import locate
+from charts_py.synth.warning_entries import WarningEntry
 
 _MAX_ANNOTATIONS: Final = 10
 """GitHub drops any further warnings of a step."""
@@ -14,14 +14,15 @@ _MESSAGE_ESCAPES: Final = str.maketrans({"%": "%25", "\r": "%0D", "\n": "%0A"})
 _PROPERTY_ESCAPES: Final = _MESSAGE_ESCAPES | str.maketrans({":": "%3A", ",": "%2C"})
 
 
-def annotation_commands(warnings: Sequence[str], directory: str) -> Iterator[str]:
+def annotation_commands(warnings: Sequence[WarningEntry], directory: str) -> Iterator[str]:
     """Yield the lines to print for the fleet whose path in the Git repository is `directory`."""
     if len(warnings) > _MAX_ANNOTATIONS:
         shown = warnings[: _MAX_ANNOTATIONS - 1]
-        warnings = [*shown, f"The summary of this job lists {len(warnings) - len(shown)} more new warnings."]
+        count = f"The summary of this job lists {len(warnings) - len(shown)} more new warnings."
+        warnings = [*shown, WarningEntry(count, count)]
 
     for warning in warnings:
-        location = locate(warning, directory)
-        file = posixpath.normpath(posixpath.join(directory, location.file)).translate(_PROPERTY_ESCAPES)
-        message = warning.translate(_MESSAGE_ESCAPES)
-        yield f"::warning file={file},line={location.line},title=novacron synth::{message}"
+        path, line = warning.annotated_line()
+        file = posixpath.normpath(posixpath.join(directory, path)).translate(_PROPERTY_ESCAPES)
+        message = warning.text.translate(_MESSAGE_ESCAPES)
+        yield f"::warning file={file},line={line},title=novacron synth::{message}"

@@ -26,7 +26,7 @@ from charts_py.ci.job import (
     write_gitlab_artifact,
 )
 from charts_py.contract import path_checks
-from charts_py.contract.accessors import texts
+from charts_py.contract.accessors import mapping
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import APP
 from charts_py.generated_files.override_change import BASE_VARIABLE
@@ -34,7 +34,7 @@ from charts_py.inputs.git import path_in_git_repository, run_git
 from charts_py.inputs.requirements import REQUIREMENTS
 from charts_py.review.report.github_comment import MAX_JOB_SUMMARY
 from charts_py.synth.streams import print_output
-from charts_py.validation.warning_summary import SILENCING_HINT
+from charts_py.synth.warning_entries import WarningEntry, read_entries
 
 _NO_TESTS_COLLECTED: Final = 5
 
@@ -47,7 +47,7 @@ def check(job: Job) -> bool:
     warnings = _read_warnings(result.stdout)
     if passed:
         for warning in warnings:
-            print_output(f"warning: {warning}")
+            print_output(f"warning: {warning.text}")
         print_output(f"The manifests are valid and up to date ({pluralize(len(warnings), 'warning')}).")
     else:
         # This explains the failure in the log.
@@ -57,19 +57,19 @@ def check(job: Job) -> bool:
         # GitLab compares this report with the target branch's, and shows the new entries.
         write_code_quality(result.stdout)
     elif job.base and warnings:
-        _show_on_github(synth_warnings.compare(warnings, _base_warnings(job.base)))
+        _show_on_github(*synth_warnings.compare(warnings, _base_warnings(job.base)))
     return passed
 
 
-def _read_warnings(json_output: bytes) -> list[str]:
+def _read_warnings(json_output: bytes) -> list[WarningEntry]:
     try:
-        warnings = texts(json.loads(json_output), "warnings")
-    except ValueError:
-        return ["novacron synth --json printed no valid JSON, so its warnings are unknown. Run it locally."]
-    return [warning for warning in warnings if warning != SILENCING_HINT]
+        return read_entries(mapping(json.loads(json_output)))
+    except (ValueError, KeyError, TypeError):
+        text = "novacron synth --json printed no valid JSON, so its warnings are unknown. Run it locally."
+        return [WarningEntry(text, text)]
 
 
-def _base_warnings(base: str) -> list[str]:
+def _base_warnings(base: str) -> list[WarningEntry]:
     """Return the warnings of the base commit. If they are unknown, return none, so that all count as new."""
     if run_git(Path(), "diff", "--quiet", base, "--", REQUIREMENTS).returncode != 0:
         return []  # The installed NovaCron can have warnings that the base branch's lacks.
@@ -87,8 +87,8 @@ def _base_warnings(base: str) -> list[str]:
             run_git(Path(), "worktree", "remove", "--force", checkout)
 
 
-def _show_on_github(warnings: synth_warnings.SynthWarnings) -> None:
-    for command in annotation_commands(warnings.new, path_in_git_repository(Path())):
+def _show_on_github(new: list[WarningEntry], warnings: synth_warnings.SynthWarnings) -> None:
+    for command in annotation_commands(new, path_in_git_repository(Path())):
         print_output(command)
     append_github_summary(f"{synth_warnings.to_markdown(warnings, MAX_JOB_SUMMARY)}\n\n".encode())
     set_github_output("warnings", synth_warnings.to_output(warnings))

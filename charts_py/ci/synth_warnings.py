@@ -16,7 +16,7 @@ import msgspec
 from charts_py.contract.program.terminal import escape_line
 from charts_py.contract.program.wording import pluralize
 from charts_py.review.report.markup import prose
-from charts_py.synth.warning_text import without_positions
+from charts_py.synth.warning_entries import WarningEntry
 
 VARIABLE: Final = "NOVACRON_SYNTH_WARNINGS"
 """Not an option, because the base branch's NovaCron can be older than the workflow, and would reject it."""
@@ -37,12 +37,14 @@ class SynthWarnings:
     omitted: Annotated[int, msgspec.Meta(ge=0, le=10**9)] = 0
 
 
-def compare(warnings: Sequence[str], base_warnings: Sequence[str]) -> SynthWarnings:
-    known = set(map(without_positions, base_warnings))
-    return SynthWarnings(
-        new=[each for each in warnings if without_positions(each) not in known],
-        existing=[each for each in warnings if without_positions(each) in known],
-    )
+def compare(
+    warnings: Sequence[WarningEntry], base_warnings: Sequence[WarningEntry]
+) -> tuple[list[WarningEntry], SynthWarnings]:
+    """Return the new warnings, and the text of all."""
+    known = {each.description for each in base_warnings}
+    new = [each for each in warnings if each.description not in known]
+    existing = [each.text for each in warnings if each.description in known]
+    return new, SynthWarnings(new=[each.text for each in new], existing=existing)
 
 
 def to_output(warnings: SynthWarnings) -> str:

@@ -2,11 +2,19 @@ import pytest
 
 from charts_py.ci.annotations import annotation_commands
 from charts_py.ci.synth_warnings import SynthWarnings, compare, from_output, to_markdown, to_output
+from charts_py.contract.finding import synth_warning
+from charts_py.synth.run_warnings import RunWarnings
+from charts_py.synth.warning_entries import WarningEntry
 
 
 def test_warning_whose_line_has_moved_is_not_new():
-    warnings = compare(["fleet/a.yaml:9:3: old", "fleet/a.yaml:8:3: new"], ["fleet/a.yaml:8:3: old"])
-    assert warnings == SynthWarnings(new=["fleet/a.yaml:8:3: new"], existing=["fleet/a.yaml:9:3: old"])
+    def entries(**lines):
+        warnings = [synth_warning(text, file="fleet/a.yaml", line=line) for text, line in lines.items()]
+        return RunWarnings(fleet=warnings).entries()
+
+    (new,), warnings = compare(entries(old=9, new=8), entries(old=8))
+    assert (new.file, new.line) == ("fleet/a.yaml", 8)
+    assert warnings == SynthWarnings(new=["fleet/a.yaml:8: new"], existing=["fleet/a.yaml:9: old"])
 
 
 def test_markup_in_a_warning_stays_text():
@@ -35,7 +43,8 @@ def test_invalid_output_is_reported_without_its_text(output):
 def test_annotations_are_escaped_and_the_tenth_counts_the_rest(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "a,b.yaml").touch()
-    warnings = ["a,b.yaml:7:3: 5%\nmore", *["infra/a,b.yaml: unused"] * 11]
+    warnings = [WarningEntry("a,b.yaml:7:3: 5%\nmore", "", "a,b.yaml", 7)]
+    warnings += [WarningEntry("other.yaml:5: unused", "", "a,b.yaml")] * 11
 
     first, second, *others = annotation_commands(warnings, "infra")
     assert first == "::warning file=infra/a%2Cb.yaml,line=7,title=novacron synth::a,b.yaml:7:3: 5%25%0Amore"

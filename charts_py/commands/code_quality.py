@@ -9,17 +9,17 @@ import posixpath
 import re
 import sys
 from collections.abc import Iterator, Mapping
-from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
 from charts_py.commands import exit_codes
+from charts_py.contract.finding import SYNTH_WARNING
 from charts_py.contract.program.user_error import UserError
+from charts_py.fleet.problem import INVALID_FLEET
 from charts_py.inputs.git import path_in_git_repository
 from charts_py.review.model import Effect
 from charts_py.synth.streams import print_json
-from charts_py.synth.warning_text import locate, without_positions
-from charts_py.validation.warning_summary import SILENCING_HINT
+from charts_py.synth.warning_entries import read_entries
 
 HELP = "convert the --json output of synth or diff on standard input to a GitLab Code Quality report"
 EXAMPLE = "novacron diff --json | novacron code-quality > code-quality.json"
@@ -49,7 +49,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _issues(output: Mapping[str, Any], directory: str) -> Iterator[dict[str, Any]]:
-    for rule, severity, description, location in _entries(output, directory):
+    for rule, severity, description, location in _entries(output):
         path = posixpath.normpath(posixpath.join(directory, location["file"]))
         # Without the line, an issue keeps its fingerprint when other lines of its file move.
         fingerprint = hashlib.sha256(json.dumps([rule, description, path]).encode()).hexdigest()
@@ -62,7 +62,7 @@ def _issues(output: Mapping[str, Any], directory: str) -> Iterator[dict[str, Any
         }
 
 
-def _entries(output: Mapping[str, Any], directory: str) -> Iterator[tuple[str, str, str, Mapping[str, Any]]]:
+def _entries(output: Mapping[str, Any]) -> Iterator[tuple[str, str, str, Mapping[str, Any]]]:
     """Yield the rule, severity, description and location of everything that the output reports."""
     if "error" in output:
         yield "failed", "error", output["error"], _FLEET
@@ -75,14 +75,13 @@ def _entries(output: Mapping[str, Any], directory: str) -> Iterator[tuple[str, s
             yield "not-evaluated", "danger", f"{entry['reason']}; {entry['remedy']}", entry
     else:
         for problem in output["problems"] if "problems" in output else output["unusable"]:
-            yield "invalid-fleet", "error", problem["message"], problem
+            yield INVALID_FLEET, "error", problem["message"], problem
         for finding in output.get("findings", ()):
             description = f"{finding['object']}: {finding['message']}"
             yield finding["rule"], finding["severity"], description, finding["cause"] or _FLEET
-        for warning in output.get("warnings", ()):
-            if warning != SILENCING_HINT:
-                location = asdict(locate(warning, directory))
-                yield "synth-warning", "warning", without_positions(warning), location
+        for warning in read_entries(output):
+            file, line = warning.annotated_line()
+            yield SYNTH_WARNING, "warning", warning.description, {"file": file, "line": line}
         if output.get("differences"):
             description = "The generated manifests are out of date. Run: novacron synth"
             yield "out-of-date", "error", description, _FLEET

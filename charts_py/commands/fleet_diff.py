@@ -222,5 +222,4 @@ def _outdated_risks(root: Path, paths: Sequence[str], *, regenerated: bool) -> l
     # If no generated file differs, someone may have restored them since the last run of synth.
     if not any(path.startswith("fleet/") for path in paths) or (regenerated and is_up_to_date(root)):
         return []
-    consequence, _, fix = outdated_warning(root).partition("; ")
-    return [Finding(RiskRule.MANIFESTS_OUTDATED, consequence, fix)] if consequence else []
+    return list(filter(None, [outdated_warning(root)]))

@@ -62,7 +62,7 @@ def run(arguments: argparse.Namespace) -> int:
     files = build_chart(manifests, versions[selected[0]])
     _write_chart(output_dir, files)
     if not is_up_to_date(arguments.root) and (warning := outdated_warning(arguments.root)):
-        print_diagnostic(f"warning: {warning}")
+        print_diagnostic(f"warning: {warning.problem}; {warning.fix}")
     if arguments.json:
         result = {"folder": str(output_dir), "regions": selected, "leftOut": skipped, "files": sorted(files)}
         print_json(result)

@@ -19,6 +19,7 @@ from charts_py.synth.streams import print_json, print_output
 
 if TYPE_CHECKING:
     from charts_py.charts.manifests import HelmCall
+    from charts_py.contract.finding import Finding
     from charts_py.contract.settings.waiver import Waiver
     from charts_py.output.write_plan import WritePlan
 
@@ -65,7 +66,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--all-warnings",
         action="store_true",
-        help="list every warning and how to silence it, instead of at most three lines; --json implies it",
+        help="list every warning and how to silence it, instead of only the new ones; --json implies it",
     )
     parser.add_argument("--json", action="store_true", help="print the result as JSON")
     parser.add_argument("--root", **ROOT_OPTION)
@@ -74,7 +75,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     request = Request(
         root=arguments.root,
-        all_warnings=arguments.all_warnings or arguments.json,
+        all_warnings=arguments.all_warnings,
         check_only=arguments.check,
         environment=arguments.environment,
         forget_removed=arguments.forget_removed,
@@ -104,14 +105,14 @@ def synth(request: Request, *, as_json: bool) -> int:
     return synth_output.exit_code(outcome)
 
 
-def _change_warnings(root: Path, plans: Sequence[WritePlan]) -> list[str]:
+def _change_warnings(root: Path, plans: Sequence[WritePlan]) -> list[Finding]:
     # Imported here, so that the import does not delay the start of Node.js.
     from charts_py.argocd_repository.synth_warnings import synth_warnings
 
     return synth_warnings(root, plans)
 
 
-def _helm_warnings(root: Path, calls: Sequence[HelmCall], waivers: Sequence[Waiver]) -> list[str]:
+def _helm_warnings(root: Path, calls: Sequence[HelmCall], waivers: Sequence[Waiver]) -> list[Finding]:
     from charts_py.review.fleet.app_charts import helm_warnings
 
     return helm_warnings(root, calls, waivers)

@@ -87,10 +87,11 @@ def _print_text(report: Report, request: Request, known_warnings: Sequence[str])
             print_diagnostic(outcome.traceback)
         summary = f"error: {_failure_line(outcome)}"
     else:
-        for warning in outcome.warnings:
+        warnings = synth_output.warning_lines(outcome, request)
+        for warning in warnings:
             if warning not in known_warnings:
                 print_diagnostic(f"warning: {warning}")
-        known_warnings = known_warnings if outcome.blocked else outcome.warnings
+        known_warnings = known_warnings if outcome.blocked else warnings
         summary = _result_line(outcome, request, _changed_paths(report, request.root))
         summary += f" [{report.seconds:.2f} s]"
     print_output(f"{time.strftime('%H:%M:%S')} {printable(' '.join(summary.split()))}")

@@ -197,3 +197,12 @@ class Finding:
 
     def _order(self) -> tuple[str, str, ObjectId, str, str, str]:
         return self.rule, self.cluster, self.object, self.field, self.message, str(self.cause)
+
+
+SYNTH_WARNING: Final = "synth-warning"
+"""The rule of a warning that is about neither an object nor a change. No waiver accepts it."""
+
+
+def synth_warning(problem: str, fix: str = "", *, file: str = "", line: int = 0) -> Finding:
+    cause = Cause(file=file, line=line) if file else None
+    return Finding(SYNTH_WARNING, problem, fix, severity=Severity.WARNING, cause=cause)

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from charts_py.contract.accessors import text
-from charts_py.contract.finding import Finding
+from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.region import Region
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.merge import setting_path
@@ -65,12 +65,12 @@ def _conflicts(sources: Iterable[FleetSource]) -> Iterator[tuple[_Use, _Use]]:
 
 def _conflict(first: _Use, second: _Use) -> Finding:
     # Either of the two can be the copy, so the message has both lines.
-    location = f"{first.file.source.file}:{first.file.root.mark_of(first.path).line}"
+    other = Cause(file=first.file.source.file, line=first.file.root.mark_of(first.path).line)
     message = (
         f"{second.region.path} uses {second.claim.subject}, which is also "
-        f"{format_path(first.claim.setting)} of {first.region.path} ({location}). {second.claim.advice}"
+        f"{format_path(first.claim.setting)} of {first.region.path}. {second.claim.advice}"
     )
-    return second.file.problem(second.path, message)
+    return replace(second.file.problem(second.path, message), related=other)
 
 
 def _uses(file: FleetSource) -> Iterator[_Use]:

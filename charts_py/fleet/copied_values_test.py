@@ -4,7 +4,7 @@ import pytest
 
 from charts_py.contract.finding import Finding
 from charts_py.fleet.copied_values import copied_value_warnings
-from charts_py.fleet.problem import format_path
+from charts_py.fleet.problem import format_path, headline
 from charts_py.fleet.read import read_sources
 
 HEAD = """\
@@ -61,7 +61,7 @@ def test_value_of_another_file_is_reported_with_both_lines(tmp_path, own, copied
     )
 
     line = (tmp_path / "production.yaml").read_text().partition(copied)[0].count("\n") + 1
-    assert f"production.yaml:{line})" in problem.message
+    assert headline(problem).endswith(f"production.yaml:{line})")
 
 
 def test_host_under_defaults_is_reported_once(tmp_path):

@@ -65,7 +65,7 @@ class BuildResult:
     charts: Mapping[ObjectId, str] = field(default_factory=dict)
     """The value of `Finding.chart` for each object that has one."""
     unpinned_releases: Sequence[str] = ()
-    app_warnings: Sequence[str] = ()
+    app_warnings: Sequence[Finding] = ()
     helm_calls: Sequence[HelmCall] = ()
     ignored_dependencies: Sequence[Finding] = ()
     application_dependencies: frozenset[tuple[str, str]] = frozenset()

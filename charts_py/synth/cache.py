@@ -2,7 +2,7 @@
 
 A digest of the fleet files lets other commands tell cheaply that `generated/` is up to date. The list of
 written files lets the next run repair a file whose header an edit has removed. The history of the
-warnings lets it print the newest ones first.
+warnings lets it print only the new ones.
 """
 
 from __future__ import annotations
@@ -35,16 +35,16 @@ _WRITTEN_FILE: Final = f"{STATE}/cache/written-files.json"
 _WARNINGS_FILE: Final = f"{STATE}/cache/warning-history.json"
 
 
-def warning_history(root: Path) -> dict[str, int]:
+def warning_history(root: Path) -> frozenset[str]:
+    """Return the digests of the last run's warnings."""
     try:
-        data = json.loads((root / _WARNINGS_FILE).read_bytes())
+        return frozenset(mapping(json.loads((root / _WARNINGS_FILE).read_bytes())))
     except (OSError, ValueError):
-        return {}
-    return {digest: run for digest, run in mapping(data).items() if isinstance(run, int)}
+        return frozenset()
 
 
-def record_warning_history(root: Path, history: Mapping[str, int]) -> None:
-    write_cache_file(root / _WARNINGS_FILE, json.dumps(history).encode())
+def record_warning_history(root: Path, digests: Collection[str]) -> None:
+    write_cache_file(root / _WARNINGS_FILE, json.dumps(dict.fromkeys(sorted(digests), 1)).encode())
 
 
 def written_files(root: Path) -> dict[str, list[str]]:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from charts_py.contract import names
+from charts_py.contract.finding import Finding, synth_warning
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 from charts_py.generated_files import access_grants
@@ -78,7 +79,7 @@ def read_grant_history(
 
 def missing_access_warnings(
     root: Path, layers: Sequence[RegionLayer], objects: Mapping[str, Sequence[Manifest]]
-) -> Iterator[str]:
+) -> Iterator[Finding]:
     """Yield a warning for each override that needs a grant that is not among its region's `objects`."""
     for layer in layers:
         if layer.override is None or not names.is_chart_layer(layer.name) or not layer.region.runtime:
@@ -93,7 +94,7 @@ def missing_access_warnings(
         if missing := needed - access_grants.grants_in(objects[owner.region]):
             problem = access_grants.MISSING_ACCESS.format(layer=owner.layer)
             grants = access_grants.listed(missing)
-            yield f"in {owner.region}, {problem}: {grants}; {access_grants.RESTORE_ADVICE}"
+            yield synth_warning(f"in {owner.region}, {problem}: {grants}", access_grants.RESTORE_ADVICE)
 
 
 def _read_files(version: Version, prefix: str = "") -> dict[Owner, dict[str, bytes]]:

@@ -7,6 +7,7 @@ import shutil
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
+from charts_py.contract.finding import Finding, synth_warning
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import ARGOCD, GENERATED
 from charts_py.inputs.git import find_git_root, run_git
@@ -33,9 +34,9 @@ def find_ignored(root: Path, plans: Iterable[WritePlan]) -> list[str]:
     return [path for path in ignored if path in generated or is_index(path)]
 
 
-def ignored_warning(root: Path, ignored: Sequence[str]) -> str:
+def ignored_warning(root: Path, ignored: Sequence[str]) -> Finding:
     rule = os.fsdecode(run_git(root, "check-ignore", "--verbose", ignored[0]).stdout).partition("\t")[0]
-    return (
+    return synth_warning(
         f"Git ignores {pluralize(len(ignored), 'generated file')}, such as {ignored[0]}, because of {rule}. "
         f"Remove that rule, or add !/{GENERATED}/** and !/{ARGOCD}/** to the fleet's .gitignore."
     )

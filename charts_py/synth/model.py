@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from charts_py.contract.waivers import utc_today
+from charts_py.synth.run_warnings import RunWarnings
 
 if TYPE_CHECKING:
     from charts_py.charts.manifests import HelmCall
@@ -16,9 +17,9 @@ if TYPE_CHECKING:
     from charts_py.contract.settings.waiver import Waiver
     from charts_py.output.write_plan import Difference, WritePlan
 
-PlanReviewer = Callable[[Path, Sequence["WritePlan"]], list[str]]
+PlanReviewer = Callable[[Path, Sequence["WritePlan"]], list["Finding"]]
 """Returns warnings about the files that a run is about to write in a repository."""
-HelmReviewer = Callable[[Path, Sequence["HelmCall"], Sequence["Waiver"]], list[str]]
+HelmReviewer = Callable[[Path, Sequence["HelmCall"], Sequence["Waiver"]], list["Finding"]]
 """Returns warnings about the values of the app's Helm releases."""
 
 
@@ -66,7 +67,7 @@ class SynthResult:
     created: list[str] = field(default_factory=list)
     updated: list[str] = field(default_factory=list)
     deleted: list[str] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
+    warnings: RunWarnings = field(default_factory=RunWarnings)
     """Non-fatal problems, such as regions that cannot trust each other, updates that a cluster will reject,
     and data that would be lost or become inaccessible.
     """

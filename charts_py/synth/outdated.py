@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.risks import RiskRule
 
 
-def outdated_warning(root: Path) -> str:
-    """Return a warning if the generated manifests do not match the fleet files, otherwise an empty string."""
+def outdated_warning(root: Path) -> Finding | None:
+    """Return a warning if the generated manifests do not match the fleet files."""
     # Imported here, because most runs never need the generator.
     from charts_py.fleet.kustomize import NotBuiltError
     from charts_py.synth.model import Request
@@ -18,11 +20,15 @@ def outdated_warning(root: Path) -> str:
     try:
         outcome = run(Request(root=root, check_only=True), Progress())
     except NotBuiltError as error:
-        return f"generated/ may be out of date, because {error}"
+        return _outdated(f"may be out of date, because {error}", "run `novacron synth --check`")
     except UserError:
-        return "generated/ may be out of date, because `novacron synth` fails; run it to see why"
+        return _outdated("may be out of date, because `novacron synth` fails", "run it to see why")
     if outcome.findings:
-        return "generated/ is out of date, and `novacron synth` reports findings; run it to see them"
+        return _outdated("is out of date, and `novacron synth` reports findings", "run it to see them")
     if outcome.differences:
-        return "generated/ is out of date with fleet/; run `novacron synth`, then repeat this command"
-    return ""
+        return _outdated("is out of date with fleet/", "run `novacron synth`, then repeat this command")
+    return None
+
+
+def _outdated(problem: str, fix: str) -> Finding:
+    return Finding(RiskRule.MANIFESTS_OUTDATED, f"generated/ {problem}", fix)

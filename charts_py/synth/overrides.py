@@ -13,13 +13,13 @@ from typing import Final
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.deletion_protection import lacks_prune_option
-from charts_py.contract.finding import Finding
+from charts_py.contract.finding import Finding, synth_warning
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import is_moved_copy
 from charts_py.contract.supported_versions import is_unsupported, is_unsupported_image, unsupported_message
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.override_files import override_problem
-from charts_py.fleet.problem import FleetError, headline
+from charts_py.fleet.problem import FleetError
 from charts_py.inputs import git
 from charts_py.output.file_names import identity_of_file
 from charts_py.resources.argocd.deployed import Deployed
@@ -111,7 +111,7 @@ class Overrides:
         self._root = root.absolute()
         self._sources = {source.environment.name: source for source in sources}
         self._deployed = deployed
-        self.warnings: set[str] = set()
+        self.warnings: set[Finding] = set()
 
     def refuse_missing_layers(self, environment: str, layers: Sequence[RegionLayer]) -> None:
         """Check that each override of the environment refers to one of its `layers`."""
@@ -153,7 +153,8 @@ class Overrides:
                 raise error
             # A shallow CI checkout must not fail every team's pull requests. The run that generated the
             # committed Application has validated the commit, and its grants are carried forward.
-            self.warnings.add(f"an override was not validated: {headline(error.problems[0])}")
+            warning = synth_warning(f"an override was not validated: {problem}")
+            self.warnings.add(replace(warning, cause=error.problems[0].cause))
             return PinnedContent(application=committed.definition)
 
         version = read_commit(self._root, commit)

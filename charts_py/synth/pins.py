@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract.distributions import REINSTALL, WRITE_LOCK
+from charts_py.contract.finding import Finding, synth_warning
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.version import commit_record
@@ -33,10 +34,10 @@ def commit_mismatch(root: Path) -> str | None:
     )
 
 
-def pin_warnings(root: Path) -> list[str]:
+def pin_warnings(root: Path) -> list[Finding]:
     """Return at most one warning, because one reinstallation fixes every difference."""
     if mismatch := commit_mismatch(root):
-        return [mismatch]
+        return [synth_warning(mismatch)]
     locked = locked_versions(root)
     if not locked:
         return []
@@ -47,12 +48,14 @@ def pin_warnings(root: Path) -> list[str]:
         if installed is None:
             continue
         if name not in locked:
-            return [f"{CONSTRAINTS} does not lock {name}, which affects the manifests. Run: {WRITE_LOCK}"]
+            problem = f"{CONSTRAINTS} does not lock {name}, which affects the manifests. Run: {WRITE_LOCK}"
+            return [synth_warning(problem)]
         if locked[name] != installed.version:
-            return [
+            problem = (
                 f"{CONSTRAINTS} locks {name} {locked[name]}, but {installed.version} is installed. In the "
                 f"fleet's directory, run: {REINSTALL}"
-            ]
+            )
+            return [synth_warning(problem)]
     return []
 
 

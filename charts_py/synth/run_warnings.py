@@ -1,105 +1,125 @@
-"""Order the warnings of a run by age and urgency, and shorten them to a few lines. No I/O."""
+"""The warnings of a run, and their text: all of them, or the new ones in a few lines. No I/O."""
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
-from dataclasses import dataclass, field
-from typing import Final
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field, replace
+from typing import Final, NamedTuple
 
-from charts_py.contract.finding import Finding
-from charts_py.contract.grouping import group_by
-from charts_py.synth.warning_text import without_positions
-from charts_py.validation.warning_summary import count_distinct, summary_lines, warning_lines
+from charts_py.contract.finding import Cause, Finding
+from charts_py.contract.program.terminal import escape_line
+from charts_py.contract.risks import RiskRule
+from charts_py.fleet.problem import headline
+from charts_py.synth.warning_entries import WarningEntry
+from charts_py.validation.warning_summary import SILENCING_HINT, distinct, finding_line, summary_line
 
 MAX_LINES: Final = 3
 
 _BACKUP_RULE: Final = "postgresql-standby-missing"
 """Its findings can cost data, so they must not vanish among those about style."""
-
-History = Mapping[str, int]
-"""A number for the digest of each warning. A warning that first appeared in a later run has a higher one."""
+_LIST_ALL: Final = "run: novacron synth --all-warnings"
 
 
-@dataclass(frozen=True, kw_only=True)
-class _Entry:
+class _Line(NamedTuple):
     text: str
-    appeared: int
-    count: int = 1
+    warnings: int = 1
 
 
 @dataclass(kw_only=True)
 class RunWarnings:
-    skipped_steps: list[str] = field(default_factory=list)
+    skipped_steps: list[Finding] = field(default_factory=list)
     """What the user may expect this run to have done."""
-    changes: list[str] = field(default_factory=list)
+    changes: list[Finding] = field(default_factory=list)
     """Refused updates and dangers of the files that this run writes. The next run does not repeat them."""
-    fleet: list[str] = field(default_factory=list)
+    fleet: list[Finding] = field(default_factory=list)
     findings: list[Finding] = field(default_factory=list)
-    images: list[str] = field(default_factory=list)
+    images: list[Finding] = field(default_factory=list)
+    known: frozenset[str] = frozenset()
+    """The digests of the previous run's warnings."""
+
+    def digests(self) -> frozenset[str]:
+        return frozenset(map(_digest, (*self.skipped_steps, *self.fleet, *self.findings, *self.images)))
+
+    def entries(self) -> list[WarningEntry]:
+        """Return every warning. A finding that several regions have occurs once."""
+        entries = [_entry(group, finding_line) for group in distinct(self.findings)]
+        entries += [_entry([each], lambda group: escape_line(_text(group[0]))) for each in self.changes]
+        for warning in (*self.skipped_steps, *self.fleet, *self.images):
+            entries.append(_entry([warning], lambda group: _text(group[0])))
+        return entries
 
     def all(self) -> list[str]:
-        return [*warning_lines(self.findings), *self.changes, *self.skipped_steps, *self.fleet, *self.images]
+        lines = [entry.text for entry in self.entries()]
+        if self.findings:
+            lines.insert(len(distinct(self.findings)), SILENCING_HINT)
+        return lines
 
-    def history(self, previous: History) -> History:
-        """Return the history of this run's warnings."""
-        now = max(previous.values(), default=0) + 1
-        lasting: list[str | Finding] = [*self.skipped_steps, *self.fleet, *self.findings, *self.images]
-        history = {digest: previous.get(digest, now) for digest in map(_digest, lasting)}
-        return history | dict.fromkeys(map(_digest, self.changes), now)
+    def summary(self) -> list[str]:
+        """Return the new warnings in at most `MAX_LINES` lines, and count the others."""
+        # The first skipped step stays on top at any age, because it can be the reason that --check fails.
+        urgent = [_Line(_text(each)) for each in self.skipped_steps[:1]]
+        urgent += [_Line(escape_line(_text(each))) for each in self.changes]
+        lines = urgent + self._lines(lambda warning: _digest(warning) not in self.known)
+        standing = self._lines(lambda warning: _digest(warning) in self.known)
+        if _count(standing) == 1 and len(lines) < MAX_LINES:  # Its text is as short as its count.
+            lines, standing = [*lines, _Line(_one_line(standing[0]))], []
 
-    def summary(self, previous: History) -> list[str]:
-        """Return the newest warnings in at most `MAX_LINES` lines, and count the others."""
-        entries = self._entries(self.history(previous))
-        if sum(len(entry.text.splitlines()) for entry in entries) <= MAX_LINES:
-            return [entry.text for entry in entries]
+        if not standing and sum(len(line.text.splitlines()) for line in lines) <= MAX_LINES:
+            return [line.text for line in lines]
+        if not standing and len(lines) <= MAX_LINES:
+            return list(map(_one_line, lines))
+        if not lines:
+            return [f"{_count(standing)} warnings are unchanged. To list them, {_LIST_ALL}"]
 
-        lines = [" ".join(map(str.strip, entry.text.splitlines())) for entry in entries]
-        if len(lines) <= MAX_LINES:
-            return lines
-
-        shown, omitted = lines[: MAX_LINES - 1], entries[MAX_LINES - 1 :]
-        count = f"there are {sum(entry.count for entry in omitted)} more warnings"
-        if any(entry.text in self.changes for entry in omitted):
+        shown, omitted = list(map(_one_line, lines[: MAX_LINES - 1])), lines[MAX_LINES - 1 :]
+        count = f"there are {_count([*omitted, *standing])} more warnings"
+        if len(urgent) > len(shown):
             advice = "Run `novacron diff` and `novacron synth --all-warnings`."
             return [*shown, f"{count}, including risks of this change. {advice}"]
+        if standing and omitted:
+            count += f" ({_count(omitted)} new)"
+        return [*shown, f"{count}. To list all, {_LIST_ALL}"]
 
-        last_run = max(previous.values(), default=0)
-        new = sum(entry.count for entry in omitted if entry.appeared > last_run)
-        if previous and new:
-            count += f" ({new} new)"
-        return [*shown, f"{count}. To list all, run: novacron synth --all-warnings"]
-
-    def _entries(self, history: History) -> list[_Entry]:
-        def entries_of(*warnings: str) -> list[_Entry]:
-            return [_Entry(text=each, appeared=history[_digest(each)]) for each in warnings]
-
-        missing_backups = [each for each in self.findings if each.rule == _BACKUP_RULE]
-        others = [each for each in self.findings if each.rule != _BACKUP_RULE]
-        by_urgency = [
-            *entries_of(*self.skipped_steps[1:], *self.changes, *self.fleet),
-            *_finding_entries(missing_backups, history),
-            *_finding_entries(others, history),
-            *entries_of(*self.images),
-        ]
-        # The first skipped step stays on top at any age, because it can be the reason that --check fails.
-        return [*entries_of(*self.skipped_steps[:1]), *sorted(by_urgency, key=lambda each: -each.appeared)]
+    def _lines(self, is_selected: Callable[[Finding], bool]) -> list[_Line]:
+        """Return the lines for some of the lasting warnings, the most urgent first."""
+        lines = [_Line(_text(each)) for each in (*self.skipped_steps[1:], *self.fleet) if is_selected(each)]
+        findings = list(filter(is_selected, self.findings))
+        for is_about_backups in (True, False):
+            if group := [each for each in findings if (each.rule == _BACKUP_RULE) is is_about_backups]:
+                lines.append(_Line(summary_line(group), len(distinct(group))))
+        return lines + [_Line(_text(each)) for each in self.images if is_selected(each)]
 
 
-def _finding_entries(findings: list[Finding], history: History) -> list[_Entry]:
-    """Summarize the newest findings separately, so that they do not vanish in the count of the others."""
-    by_run = group_by(findings, lambda finding: history[_digest(finding)])
-    newest_first = sorted(by_run, reverse=True)
-
-    entries = []
-    for runs in (newest_first[:1], newest_first[1:]):
-        group = [finding for run in runs for finding in by_run[run]]
-        for line in summary_lines(group):
-            entries.append(_Entry(text=line, appeared=runs[0], count=count_distinct(group)))
-    return entries
+def _count(lines: Iterable[_Line]) -> int:
+    return sum(line.warnings for line in lines)
 
 
-def _digest(warning: str | Finding) -> str:
-    if isinstance(warning, Finding):
-        warning = f"{warning.rule} {warning.object} {warning.field} {warning.message}"
-    return hashlib.sha256(without_positions(warning).encode(errors="replace")).hexdigest()[:16]
+def _one_line(line: _Line) -> str:
+    return " ".join(map(str.strip, line.text.splitlines()))
+
+
+def _text(warning: Finding) -> str:
+    """Name the rule of a risk in a file, because a waiver needs it."""
+    is_waivable = isinstance(warning.rule, RiskRule) and not warning.subject
+    return headline(warning) + (f" [{warning.rule}]" if is_waivable else "")
+
+
+def _entry(group: list[Finding], text: Callable[[list[Finding]], str]) -> WarningEntry:
+    location = group[0].location
+    return WarningEntry(text(group), text(list(map(_without_lines, group))), location.file, location.line)
+
+
+def _without_lines(warning: Finding) -> Finding:
+    cause, related = warning.cause, warning.related
+    return replace(
+        warning,
+        cause=cause and Cause(file=cause.file, path=cause.path),
+        related=related and Cause(file=related.file),
+    )
+
+
+def _digest(warning: Finding) -> str:
+    """Return what identifies a warning in every region, and after other lines of its file have moved."""
+    facts = warning.rule, warning.subject, warning.field, warning.location.file, warning.keys, warning.message
+    return hashlib.sha256(repr(facts).encode()).hexdigest()[:16]

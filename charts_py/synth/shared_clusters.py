@@ -156,9 +156,9 @@ def _repeated_add_ons(members: Sequence[HubRegion]) -> Iterator[Finding]:
             owner = owners.setdefault(key, member)
             if owner is member:
                 continue
-            first = _add_on_problem(owner, key, "")
+            first = _add_on_problem(owner, key, "").location
             message = (
-                f"{owner.region.path} ({first.location.file}:{first.location.line}) also installs {key} in cluster "
+                f"{owner.region.path} ({first.file}:{first.line}) also installs {key} in cluster "
                 f"{owner.region.cluster}; remove it from one of the environments, or set `managed: false`"
             )
             yield _add_on_problem(member, key, message)

@@ -11,7 +11,7 @@ from typing import Final
 from charts_py.causes.findings import with_causes
 from charts_py.causes.fleet_overrides import FleetOverrides
 from charts_py.contract import path_checks
-from charts_py.contract.finding import Finding
+from charts_py.contract.finding import SYNTH_WARNING, Finding, Severity, synth_warning
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP, ARGOCD, GENERATED, HELM_RECORD_SUFFIX
 from charts_py.contract.settings.environment import Environment
@@ -21,7 +21,7 @@ from charts_py.fleet.copied_values import copied_value_warnings
 from charts_py.fleet.databases.problems import database_warnings
 from charts_py.fleet.empty_keys import empty_key_warnings
 from charts_py.fleet.generation_rules import generation_problems
-from charts_py.fleet.problem import FleetError, headline
+from charts_py.fleet.problem import FleetError
 from charts_py.fleet.read import read_for_environment, read_sources
 from charts_py.generated_files.override_change import validation_date
 from charts_py.inputs.git import path_in_git_repository
@@ -111,7 +111,7 @@ def run_pipeline(
     outcome.blocked = any(blocks(finding, request.environment) for finding in tree.findings)
 
     selected_warnings = [finding for finding in tree.warnings if blocks(finding, request.environment)]
-    warnings = RunWarnings(
+    outcome.warnings = warnings = RunWarnings(
         skipped_steps=[
             *(tolerated_expiries(environments, request.today) if waiver_date != request.today else ()),
             *installation_warnings,
@@ -119,9 +119,10 @@ def run_pipeline(
             *skipped_validation_warnings(request.root),
         ],
         findings=traced(selected_warnings),
+        known=warning_history(request.root),
     )
     if not outcome.blocked:
-        if _write_tree(request, progress, tree, outcome, warnings, reviewer):
+        if _write_tree(request, progress, tree, outcome, reviewer):
             record_up_to_date(request.root)
         if helm_reviewer and tree.helm_calls:
             waivers = [waiver for environment in environments for waiver in environment.waivers]
@@ -130,12 +131,10 @@ def run_pipeline(
         images = find_images(_selected_files(tree, request.environment))
         warnings.images = image_warnings(images, [each.source.file for each in sources])
 
-    previous = warning_history(request.root)
-    outcome.warnings = warnings.all() if request.all_warnings else warnings.summary(previous)
     if not (outcome.blocked or request.check_only):
         # A run for one environment cannot tell whether the warnings of the others are fixed.
-        retained = previous if request.environment else {}
-        record_warning_history(request.root, {**retained, **warnings.history(previous)})
+        retained = warnings.known if request.environment else frozenset()
+        record_warning_history(request.root, retained | warnings.digests())
     return outcome
 
 
@@ -201,13 +200,13 @@ def _write_tree(
     progress: Progress,
     tree: Tree,
     outcome: SynthResult,
-    warnings: RunWarnings,
     reviewer: PlanReviewer | None,
 ) -> bool:
     """Write the manifests, or only compare them with `check_only`, and record the changes in `outcome`.
 
     Return whether the files on disk now match the whole fleet.
     """
+    warnings = outcome.warnings
     all_plans = _plan_writes(request, progress, tree)
     all_valid = not outcome.findings and not outcome.unusable
     plans = select_plans(all_plans, request.environment, all_valid=all_valid)
@@ -282,7 +281,7 @@ def _existing_units(root: Path) -> set[str]:
     return {unit for name in environments for unit in find_output_dirs(root, f"{GENERATED}/{name}")}
 
 
-def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree) -> list[str]:
+def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree) -> list[Finding]:
     """Return warnings about fleet files that are valid but may cause problems later."""
 
     def files(region: Region) -> Mapping[str, bytes]:
@@ -310,12 +309,12 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         *database_warnings(sources),
         *team_image_warnings(request.root / "fleet", sources, tree.units),
     ]
-    lines = unpinned_chart_warnings(request.root, tree.unpinned_releases)
-    lines += [warning for build in tree.builds.values() for warning in build.app_warnings]
-    lines += [headline(problem) for problem in problems]
+    warnings = unpinned_chart_warnings(request.root, tree.unpinned_releases)
+    warnings += [warning for build in tree.builds.values() for warning in build.app_warnings]
+    warnings += [replace(each, rule=SYNTH_WARNING, severity=Severity.WARNING) for each in problems]
     for source in sources:
-        lines += expiry_warnings(source.environment, request.today)
-    return lines
+        warnings += expiry_warnings(source.environment, request.today)
+    return warnings
 
 
 def _selected_files(tree: Tree, environment: str | None) -> Iterator[bytes]:
@@ -323,11 +322,11 @@ def _selected_files(tree: Tree, environment: str | None) -> Iterator[bytes]:
     return (text for unit in units for text in tree.units[unit].values())
 
 
-_HELM_RECORDS_DELETED: Final = (
+_HELM_RECORDS_DELETED: Final = synth_warning(
     "synth deleted the .helm files in which NovaCron 3.5.0 recorded your Helm values. The Git history may "
     'hold credentials from them. See "Find credentials in .helm files" in the guide to custom constructs.'
 )
-ARGOCD_NOT_UPDATED: Final = (
+ARGOCD_NOT_UPDATED: Final = synth_warning(
     "argocd/ was not updated, because it is generated from all environments and another one is invalid or "
     "out of date. If this change adds a region or a kind, Argo CD syncs it only after you run novacron "
     "synth without --environment."

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 
-from charts_py.contract.finding import Finding
+from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
@@ -57,11 +58,11 @@ def _discarded_tags(file: ImageFile, source: FleetSource, region: Region) -> Ite
             if image in (entry.reference, Image.parse(entry.reference)._replace(digest="").reference):
                 continue
             path, line = source.origins[region.name][identity]
-            yield file.problem(
-                entry,
-                f"this overrides {image} in {path}:{line}. Remove the tag there. To run it in one region, "
-                f"pin it under the entry's `{REGIONS_KEY}`",
+            message = (
+                f"this overrides {image} in a manifest. Remove the tag there. To run it in one region, "
+                f"pin it under the entry's `{REGIONS_KEY}`"
             )
+            yield replace(file.problem(entry, message), related=Cause(file=path, line=line))
 
 
 def _overridden_entries(file: ImageFile, region: Region, contents: Sequence[bytes]) -> Iterator[Finding]:

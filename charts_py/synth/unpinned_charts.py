@@ -8,19 +8,23 @@ from pathlib import Path
 
 from charts_py.contract import path_checks
 from charts_py.contract.accessors import text
+from charts_py.contract.finding import Finding, synth_warning
 from charts_py.contract.repository import APP
 from charts_py.contract.version_order import EXACT_VERSION
 from charts_py.fleet.custom_manifests import MANIFESTS_DIR
 from charts_py.inputs.kustomizations import FILE_NAMES, find_references, read_regular_file
 
 
-def unpinned_chart_warnings(root: Path, app_releases: Iterable[str]) -> list[str]:
+def unpinned_chart_warnings(root: Path, app_releases: Iterable[str]) -> list[Finding]:
     """Return a warning for each of the app's unpinned releases, and for each one in a kustomization."""
     charts = {(APP, release) for release in app_releases}
     charts.update(_in_kustomizations(root))
     return [
-        f"{source}: the remote Helm chart {name} has no exact version, so its next release changes the "
-        "manifests. Set its version, such as 1.2.3."
+        synth_warning(
+            f"the remote Helm chart {name} has no exact version, so its next release changes the "
+            "manifests. Set its version, such as 1.2.3.",
+            file=source,
+        )
         for source, name in sorted(charts)
     ]
 

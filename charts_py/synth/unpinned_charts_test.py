@@ -13,4 +13,5 @@ helmCharts:
   - {name: vendored, repo: "https://charts.example.com"}
 """)
     (warning,) = unpinned_chart_warnings(tmp_path, [])
-    assert warning.startswith("fleet/manifests/staging: the remote Helm chart cache has no exact version")
+    assert warning.location.file == "fleet/manifests/staging"
+    assert warning.message.startswith("the remote Helm chart cache has no exact version")

@@ -20,6 +20,7 @@ from charts_py.charts.empty import reporting_empty
 from charts_py.charts.manifests import RenderError, Structure, Synthesized, structure_of, synthesize
 from charts_py.charts.region import RegionApp
 from charts_py.contract import path_checks
+from charts_py.contract.finding import Finding, synth_warning
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP
 from charts_py.fleet.app_values import ValuesError
@@ -38,7 +39,7 @@ class AppOutput(NamedTuple):
     calls: Sequence[Call] = ()
     """The recorded calls of the user's code. Empty if the fleet has no app."""
     structure: Structure = Structure()
-    warnings: Sequence[str] = ()
+    warnings: Sequence[Finding] = ()
 
     def error(self, path: str, message: str) -> AppError:
         """Return an error about the construct at `path`, at the line that last patched or created it."""
@@ -70,11 +71,11 @@ class UserApp:
 
     def run(self, region: Region) -> AppOutput:
         """Build and synthesize the app of one region. Raises AppError."""
-        warnings: list[str] = []
+        warnings: list[Finding] = []
 
         def warn(message: str) -> None:
             line = self._current_line()
-            warnings.append(f"{line.file}:{line.number}: {message}")
+            warnings.append(synth_warning(message, file=line.file, line=line.number))
 
         with self.running(region):
             with reporting_empty(warn), recording(self._current_line) as calls:

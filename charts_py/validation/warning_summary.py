@@ -6,7 +6,8 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from charts_py.contract.finding import Finding, called_from
+from charts_py.contract.finding import Cause, Finding, called_from
+from charts_py.contract.grouping import group_by
 
 _MAX_RULES: Final = 3
 
@@ -16,19 +17,24 @@ SILENCING_HINT: Final = (
 )
 
 
-def warning_lines(findings: Iterable[Finding]) -> list[str]:
-    """Return one line for each distinct finding, however many regions have it, followed by a hint."""
-    lines = [_with_regions(line, group) for line, group in _distinct(findings).items()]
-    return [*lines, SILENCING_HINT] if lines else []
+def distinct(findings: Iterable[Finding]) -> list[list[Finding]]:
+    """Group the findings that differ only in their region, in the order of their lines."""
+    ordered = sorted(findings, key=lambda finding: (finding.cause is None, finding.cause, finding))
+    return list(group_by(ordered, _text).values())
 
 
-def summary_lines(findings: Sequence[Finding]) -> list[str]:
-    """Return at most one line: the only finding, or else the counts of the most frequent rules."""
-    distinct = _distinct(findings)
-    if len(distinct) <= 1:
-        return [_with_regions(line, group) for line, group in distinct.items()]
+def finding_line(group: Sequence[Finding]) -> str:
+    others = f" and {len(group) - 1} more" if len(group) > 1 else ""
+    return f"{_text(group[0])} ({group[0].cluster}{others})"
 
-    by_rule = Counter(group[0].rule for group in distinct.values())
+
+def summary_line(findings: Sequence[Finding]) -> str:
+    """Return the only finding, or else the counts of the most frequent rules."""
+    groups = distinct(findings)
+    if len(groups) == 1:
+        return finding_line(groups[0])
+
+    by_rule = Counter(group[0].rule for group in groups)
     counts = ", ".join(f"{rule} ({count})" for rule, count in by_rule.most_common(_MAX_RULES))
     if len(by_rule) > _MAX_RULES:
         counts += " and others"
@@ -37,25 +43,11 @@ def summary_lines(findings: Sequence[Finding]) -> list[str]:
     if patches:
         first = min(patches)
         counts += f". Check the patch at {first.file}:{first.line}"
-    return [f"{len(distinct)} findings: {counts}. To list them, run: novacron synth --all-warnings"]
+    return f"{len(groups)} findings: {counts}. To list them, run: novacron synth --all-warnings"
 
 
-def count_distinct(findings: Iterable[Finding]) -> int:
-    return len(_distinct(findings))
-
-
-def _with_regions(line: str, group: Sequence[Finding]) -> str:
-    others = f" and {len(group) - 1} more" if len(group) > 1 else ""
-    return f"{line} ({group[0].cluster}{others})"
-
-
-def _distinct(findings: Iterable[Finding]) -> dict[str, list[Finding]]:
-    by_line: dict[str, list[Finding]] = {}
-    for finding in sorted(findings, key=lambda finding: (finding.cause is None, finding.cause, finding)):
-        location = f"{finding.cause.file}:{finding.cause.line}: " if finding.cause else ""
-        field = f" at {finding.field}" if finding.field else ""
-        line = f"{location}{finding.rule}: {finding.object}{field}: {finding.message}"
-        if finding.cause:
-            line += called_from(finding.cause.callers)
-        by_line.setdefault(line, []).append(finding)
-    return by_line
+def _text(finding: Finding) -> str:
+    cause = finding.location
+    location = f"{Cause(file=cause.file, line=cause.line)}: " if finding.cause else ""
+    field = f" at {finding.field}" if finding.field else ""
+    return f"{location}{finding.rule}: {finding.object}{field}: {finding.message}{called_from(cause.callers)}"

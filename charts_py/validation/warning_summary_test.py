@@ -1,6 +1,7 @@
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
-from charts_py.validation.warning_summary import summary_lines, warning_lines
+from charts_py.synth.run_warnings import RunWarnings
+from charts_py.validation.warning_summary import summary_line
 
 
 def findings(chart, rule, count, cluster="lab/a"):
@@ -12,8 +13,8 @@ def findings(chart, rule, count, cluster="lab/a"):
 
 def test_single_finding_is_listed_once_for_all_regions_and_only_the_full_list_has_advice():
     both = findings("shop", "image-latest", 1) + findings("shop", "image-latest", 1, "lab/b")
-    line, advice = warning_lines(both)
-    assert summary_lines(both) == [line] == ["image-latest: Pod shop/p0: message (lab/a and 1 more)"]
+    line, advice = RunWarnings(findings=both).all()
+    assert summary_line(both) == line == "image-latest: Pod shop/p0: message (lab/a and 1 more)"
     assert "to silence" in advice
 
 
@@ -21,6 +22,6 @@ def test_many_findings_are_counted_on_one_line():
     many = findings("shop", "d", 4, "lab/b")
     for count, rule in enumerate("abcd", start=1):
         many += findings("shop", rule, count)
-    assert summary_lines(many) == [
+    assert summary_line(many) == (
         "10 findings: d (4), c (3), b (2) and others. To list them, run: novacron synth --all-warnings"
-    ]
+    )

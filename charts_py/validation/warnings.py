@@ -8,6 +8,7 @@ from typing import Final
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import mappings, number, string_map, text, value_at
+from charts_py.contract.finding import Finding, synth_warning
 from charts_py.contract.image_reference import Image
 from charts_py.contract.names import DWCP, DWCP_CONFIG, DWCP_STORE, NAMESPACE, PRODUCT
 from charts_py.contract.runtime_images import is_local_image
@@ -68,7 +69,7 @@ def _lines_containing(content: bytes, word: bytes) -> Iterator[bytes]:
         position = content.find(word, end)
 
 
-def image_warnings(names: Iterable[str], fleet_files: Sequence[str]) -> list[str]:
+def image_warnings(names: Iterable[str], fleet_files: Sequence[str]) -> list[Finding]:
     """Return one warning for images without a registry, and one for other images without a digest.
 
     No node pulls NovaCron's local images, so they get neither.
@@ -90,7 +91,7 @@ def image_warnings(names: Iterable[str], fleet_files: Sequence[str]) -> list[str
                 f"Set images.<name>.digest in {fleet_file}, or append @sha256:DIGEST to a third-party image."
             )
         warnings.append(f"no digest pins {_summarize(tagged)}.\n  {fix}")
-    return warnings
+    return list(map(synth_warning, warnings))
 
 
 def _summarize(names: list[str]) -> str:

@@ -239,7 +239,7 @@ def test_synth_warns_about_a_discarded_tag_and_about_a_patched_image(two_regions
     lines = novacron_output(two_regions, "synth").splitlines()
     discarded, patched = (line for line in lines if "fleet/images" in line)
     assert f"production.yaml:2:10: web.image: this overrides {WEB}:1.5.0 in " in discarded
-    assert "fleet/manifests/_all/web.yaml:1." in discarded
+    assert "fleet/manifests/_all/web.yaml:1)" in discarded
     assert f"shop/web runs {WEB}:1.4.3 in production/west" in patched
 
 

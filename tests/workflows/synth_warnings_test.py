@@ -146,4 +146,4 @@ def test_synth_prints_the_warning_of_the_last_edit_ahead_of_older_ones(top):
     add_unused_values(fleet, "youngest")
     output = novacron_output(fleet, "synth")
     assert "does not read youngest" in output
-    assert "there are 3 more warnings" in output
+    assert "there are 4 more warnings" in output

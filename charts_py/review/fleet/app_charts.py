@@ -8,11 +8,14 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
 from charts_py.charts.manifests import HelmCall
+from charts_py.contract.finding import Finding, synth_warning
+from charts_py.contract.repository import APP
 from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.inputs.git import find_git_root
@@ -28,7 +31,7 @@ from charts_py.validation.schemas.served_apis import ADD_ON_PROJECTS, kind_apis
 _UNSUPPORTED_FLAGS: Final = ("--set", "--post-renderer", "--username")
 
 
-def helm_warnings(root: Path, calls: Sequence[HelmCall], waivers: Sequence[Waiver]) -> list[str]:
+def helm_warnings(root: Path, calls: Sequence[HelmCall], waivers: Sequence[Waiver]) -> list[Finding]:
     git_root = (find_git_root(root) or root).resolve()
     tree = working_tree(git_root)
     with Repository(git_root, tree, cache=Cache(fetch=True), masks_random_values=True) as repository:
@@ -40,11 +43,16 @@ def helm_warnings(root: Path, calls: Sequence[HelmCall], waivers: Sequence[Waive
                 changes.append(_as_new_source(source, f"cdk8s.Helm {call.construct}"))
         unused = find_unused_inputs(changes)
 
+    releases = {change.file for change in changes}
     warnings = []
     for file, risk in unused.confirmed:
-        if not find_waiver(waivers, risk.rule, file, today=utc_today()):
-            warnings.append(f"{file}: {risk.problem}; {risk.fix} [{risk.rule}]")
-    return [*warnings, *unused.notes]
+        if find_waiver(waivers, risk.rule, file, today=utc_today()):
+            continue
+        # A waiver names the release, or the path of a values file from the Git root.
+        path = APP if file in releases else os.path.relpath(git_root / file, root.resolve())
+        problem = risk.problem if path == file else f"{file}: {risk.problem}"
+        warnings.append(replace(risk, problem=problem).in_file(path))
+    return [*warnings, *map(synth_warning, unused.notes)]
 
 
 def _can_check(call: HelmCall) -> bool:

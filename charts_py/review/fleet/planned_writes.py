@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from charts_py.contract.argocd.exclusions import exclusion
-from charts_py.contract.program.terminal import escape_line
+from charts_py.contract.finding import Finding, Severity, synth_warning
+from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.repository import ARGOCD, containing_layer_directory
 from charts_py.generated_files.argocd_files import parse_deployed
 from charts_py.generated_files.destination_files import read_argocd_files
@@ -19,6 +21,7 @@ from charts_py.output.write_plan import WritePlan
 
 if TYPE_CHECKING:
     from charts_py.review.fleet.takeovers import LiveKey
+    from charts_py.review.model import Verdict
 
 _REVIEWED_KINDS: Final = (
     "BackupStorageLocation",
@@ -37,8 +40,8 @@ a large fleet would take longer than generating them.
 """
 
 
-def change_warnings(root: Path, plans: Sequence[WritePlan]) -> list[str]:
-    """Return a line for each update that a cluster will reject, for ignored kinds and for endangered data.
+def change_warnings(root: Path, plans: Sequence[WritePlan]) -> list[Finding]:
+    """Return a warning for each update that a cluster will reject, for ignored kinds and for endangered data.
 
     Data is endangered if it would be lost or become inaccessible.
     """
@@ -60,10 +63,22 @@ def change_warnings(root: Path, plans: Sequence[WritePlan]) -> list[str]:
         return ignored  # New objects get no other warning here.
     # Imported here, because most runs change none of these kinds.
     from charts_py.review.fleet.files import review_files
-    from charts_py.review.report import formats
 
     verdicts = review_files(files, WorkingTree(root, _planned_contents(plans)), destinations)
-    return ignored + formats.warning_lines([verdict for verdict in verdicts if verdict.old is not None])
+    return ignored + list(_refusals_and_dangers([each for each in verdicts if each.old is not None]))
+
+
+def _refusals_and_dangers(verdicts: Sequence[Verdict]) -> Iterator[Finding]:
+    from charts_py.review.model import Effect  # It is loaded once there are verdicts.
+
+    for verdict in verdicts:
+        if verdict.effect is Effect.REFUSED:
+            problem = f"{verdict.effect} ({verdict.detail}) in {join_truncated(verdict.locations, 3)}"
+            yield replace(synth_warning(problem), object=verdict.object)
+    for verdict in verdicts:
+        for risk in verdict.risks:
+            if risk.severity is Severity.DANGER:
+                yield replace(risk, object=verdict.object, cluster=", ".join(verdict.locations))
 
 
 def _may_have_warnings(plans: Sequence[WritePlan]) -> bool:
@@ -96,13 +111,13 @@ def planned_objects(root: Path, plans: Sequence[WritePlan]) -> set[LiveKey]:
     return live_keys(paths, _destinations(root, plans).after.deployed)
 
 
-def _ignored_kind_warnings(plans: Sequence[WritePlan], destinations: Destinations) -> Iterator[str]:
-    """Yield a line for each added or changed object of a kind that Argo CD does not apply."""
+def _ignored_kind_warnings(plans: Sequence[WritePlan], destinations: Destinations) -> Iterator[Finding]:
+    """Yield a warning for each added or changed object of a kind that Argo CD does not apply."""
     written = (f"{plan.output_dir}/{path}" for plan in plans for path in (*plan.create, *plan.update))
     synced = filter(destinations.after.deployed.directory_of, written)
     for identity in sorted(set(filter(None, map(identity_of_file, synced)))):
         if excluded := exclusion(identity):
-            yield escape_line(f"{identity}: {'; '.join(excluded)}")
+            yield replace(synth_warning(*excluded), object=identity)
 
 
 def _files_to_review(plan: WritePlan, destinations: Destinations) -> Mapping[str, bytes]:

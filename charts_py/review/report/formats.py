@@ -5,15 +5,14 @@ from __future__ import annotations
 import json
 import shlex
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.grouping import group_by
-from charts_py.contract.program.terminal import escape_line
-from charts_py.contract.program.wording import join_truncated, pluralize
+from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import REVIEW_SETTINGS
 from charts_py.contract.risks import RiskRule
 from charts_py.review.model import (
@@ -122,22 +121,6 @@ def listed_other_files(report: Report) -> list[OtherFile]:
 def git_command(report: Report) -> str:
     """Return the Git command that shows the raw diff of every changed file."""
     return f"git diff {report.base[:12]} -- {shlex.join(report.directories)}"
-
-
-def warning_lines(verdicts: Sequence[Verdict]) -> list[str]:
-    """Return one line for each rejected update and each dangerous risk. `novacron synth` prints them."""
-    lines = [
-        f"{verdict.object}: {verdict.effect} ({verdict.detail}) in {join_truncated(verdict.locations, 3)}"
-        for verdict in verdicts
-        if verdict.effect is Effect.REFUSED
-    ]
-    lines += [
-        f"{verdict.object} in {', '.join(verdict.locations)}: {risk.problem}; {risk.fix}"
-        for verdict in verdicts
-        for risk in verdict.risks
-        if risk.severity is Severity.DANGER
-    ]
-    return [escape_line(each) for each in lines]
 
 
 def to_json(report: Report) -> dict[str, Any]:

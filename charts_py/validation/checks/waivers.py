@@ -6,7 +6,7 @@ import datetime
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
-from charts_py.contract.finding import Finding
+from charts_py.contract.finding import Finding, synth_warning
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import ARGOCD
@@ -92,13 +92,14 @@ def waiver_findings(
     return findings
 
 
-def expiry_warnings(environment: Environment, today: datetime.date) -> list[str]:
+def expiry_warnings(environment: Environment, today: datetime.date) -> list[Finding]:
     """Return a warning for each waiver in its last two weeks. After it expires, synth writes nothing."""
     return [
-        (
-            f"fleet/{environment.name}.yaml: the waiver of {waiver.rule} for {waiver.object} expires on "
+        synth_warning(
+            f"the waiver of {waiver.rule} for {waiver.object} expires on "
             f"{waiver.expires}. After that date, novacron synth fails until you renew the waiver, or fix the "
-            "finding and remove the waiver"
+            "finding and remove the waiver",
+            file=f"fleet/{environment.name}.yaml",
         )
         for waiver in environment.waivers
         if waiver.rule not in RISK_DOCS
@@ -107,13 +108,14 @@ def expiry_warnings(environment: Environment, today: datetime.date) -> list[str]
     ]
 
 
-def tolerated_expiries(environments: Sequence[Environment], today: datetime.date) -> list[str]:
+def tolerated_expiries(environments: Sequence[Environment], today: datetime.date) -> list[Finding]:
     """Return a warning for each expired waiver that a change of overrides still applies."""
     return [
-        (
-            f"fleet/{environment.name}.yaml: the waiver of {waiver.rule} for {waiver.object} expired on "
+        synth_warning(
+            f"the waiver of {waiver.rule} for {waiver.object} expired on "
             f"{waiver.expires}. It still applies, because only overrides have changed. Any other change "
-            "fails until you renew the waiver, or fix the finding and remove the waiver"
+            "fails until you renew the waiver, or fix the finding and remove the waiver",
+            file=f"fleet/{environment.name}.yaml",
         )
         for environment in environments
         for waiver in environment.waivers

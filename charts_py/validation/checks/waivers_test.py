@@ -84,7 +84,7 @@ def test_waiver_causes_a_warning_in_its_last_two_weeks(expires: str, warned: boo
     )
     lines = expiry_warnings(lab, TODAY)
     assert len(lines) == warned
-    assert all(f"expires on {expires}" in line for line in lines)
+    assert all(f"expires on {expires}" in line.message for line in lines)
 
 
 def test_every_environment_can_waive_a_finding_about_its_own_argo_cd() -> None:

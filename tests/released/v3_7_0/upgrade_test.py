@@ -54,7 +54,7 @@ def test_namespaces_of_the_backup_coverage_check_are_readable(upgrade):
     assert parse_scope(released) >= {"novacron", "reports", "shop"}
 
 
-def test_order_of_the_warnings_is_readable(tmp_path):
+def test_history_of_the_warnings_is_readable(tmp_path):
     root = unpack("v3_7_0/repository", tmp_path)
     recorded = json.loads((root / ".novacron/cache/warning-history.json").read_bytes())
-    assert warning_history(root) == recorded != {}
+    assert warning_history(root) == set(recorded) != set()
