@@ -1,44 +1,35 @@
-"""Decide which earlier versions of the generated files the clusters may still run.
+"""Collect what the clusters may still run, and apply the history's policy for objects. See `history.py`.
 
-Argo CD prunes a removed object only while its Application and its entry in the AppProject exist. Each run
-therefore carries these *records* forward from earlier commits, until `--forget-removed` drops them. A file
-counts the uses of that option, so that an older commit does not bring the dropped records back.
-
-Commits are read instead of the working tree, so that an object that is generated and removed again between
-two commits leaves no trace. Outside a Git repository, the files on disk stand in for the last commit.
+Argo CD prunes a removed object only while its Application and its entry in the AppProject exist, so these are
+the object's records.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from charts_py.contract import names
+from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.program.user_error import UserError
-from charts_py.contract.region import Region
 from charts_py.contract.repository import is_moved_copy, path_in_region
-from charts_py.inputs import git
+from charts_py.contract.settings.environment import Environment
 from charts_py.output.canonical import provenance_header
 from charts_py.output.file_names import identity_of_file
 from charts_py.resources.argocd.deployed import HUB, Deployed, combined
 from charts_py.resources.argocd.projects import Grants
-from charts_py.synth.account_history import CommittedAccount, read_account_history, read_applied_accounts
-from charts_py.synth.generated_version import (
-    Version,
-    forgotten_on_disk,
-    read_commit,
-    read_disk,
-    read_regions_on_disk,
-)
-from charts_py.synth.grant_history import GrantHistory, read_grant_history
+from charts_py.synth.account_history import CommittedAccount, applied_accounts, synced_accounts
+from charts_py.synth.generated_version import Version, read_regions_on_disk
+from charts_py.synth.grant_history import CommittedGrant, read_grants
+from charts_py.synth.history import History, read_history
 
 
 @dataclass(frozen=True, kw_only=True)
 class Committed:
-    """What the clusters may run when the next commit reaches them."""
+    """What the clusters may run when the next commit reaches them. Mappings are keyed by `Region.path`."""
 
+    history: History = field(default_factory=History)
     deployed: Deployed = field(default_factory=Deployed)
     paths: Collection[str] = ()
     """The files in `generated/` of any version."""
@@ -48,71 +39,29 @@ class Committed:
     """The versions that the next commit replaces: its parents, and its merge bases."""
     last_removed: Version | None = None
     """The parent of the last commit, with only the files that the last commit removed."""
-    grants: GrantHistory = field(default_factory=GrantHistory)
+    grants: Mapping[str, Sequence[CommittedGrant]] = field(default_factory=dict)
     accounts: Mapping[str, Sequence[CommittedAccount]] = field(default_factory=dict)
-    """The accounts that the next commit must declare or disable, by `Region.path`."""
+    """The accounts that the next commit must declare or disable."""
 
 
-@dataclass(frozen=True, kw_only=True)
-class _History:
-    """The versions that can have records for the next commit."""
-
-    parents: Sequence[Version]
-    """The parents of the next commit. HEAD is last, so that it wins during a merge."""
-    merge_bases: Sequence[Version] = ()
-    """The merge bases with the branches that Argo CD syncs, except those that are also parents."""
-    grandparent: Version | None = None
-    """The first parent of HEAD."""
-
-
-def read_committed(root: Path, branches: Collection[str], *, forget_removed: bool = False) -> Committed:
-    """Read the last commit, its parent, and its merge base with the `branches` that Argo CD syncs.
-
-    The earlier commits matter, because reverts and merge conflicts restore an `argocd/` that lacks their
-    records. With `forget_removed`, omit the records of what those branches have already removed.
-    """
-    root = root.absolute()
-    history = _read_history(root, branches)
-    if not history.parents:
+def read_committed(root: Path, environments: Sequence[Environment], *, forget_removed: bool) -> Committed:
+    """With `forget_removed`, omit the records of what the branches that Argo CD syncs have removed."""
+    branches = {each.argocd.revision for each in environments if each.argocd.mode != "none"}
+    regions = [region for each in environments for region in each.regions]
+    applied = [each.path for each in regions if not each.synced_by_argocd and (each.postgresql or each.redis)]
+    if not branches and not applied:
         return Committed()
 
-    counts = [parent.forgotten for parent in history.parents if parent.forgotten is not None]
-    forgotten = max(counts, default=0)
-
-    # Until `--forget-removed` is committed or discarded, its count is in the working tree.
-    is_pending = bool(counts) and forgotten_on_disk(root) == forgotten + 1
-    forgets = forget_removed or is_pending
-    if forgets:
-        forgotten += 1
-        parents = [_without_records(parent) for parent in history.parents]
-        history = _History(parents=parents, merge_bases=history.merge_bases)
-
-    earlier = list(filter(None, (*history.merge_bases, history.grandparent)))
-    grants = read_grant_history(history.parents, earlier, forgets=forgets)
-    accounts = read_account_history(history.parents, earlier, forgets=forgets)
-    return replace(_combine(history, forgotten), grants=grants, accounts=accounts)
-
-
-def with_applied_accounts(
-    committed: Committed, root: Path, regions: Sequence[Region], *, forget_removed: bool
-) -> Committed:
-    """Add the accounts of the regions that Argo CD does not sync. They have no other records."""
-    paths = [
-        region.path
-        for region in regions
-        if not region.synced_by_argocd and (region.postgresql or region.redis)
-    ]
-    if not paths:
+    root = root.absolute()
+    history = read_history(root, branches, forget_removed=forget_removed)
+    committed = _synced(history) if branches else Committed()
+    if not applied:
         return committed
 
-    root = root.absolute()
-    history = _read_history(root, branches=())
-    earlier = [history.grandparent] if history.grandparent else []
-    on_disk = read_regions_on_disk(root, paths)
-    applied = read_applied_accounts(on_disk, history.parents, earlier, forgets=forget_removed)
-    return replace(
-        committed, accounts={**committed.accounts, **{path: applied.get(path, ()) for path in paths}}
-    )
+    # The regions that Argo CD does not sync have no other records than their accounts.
+    accounts = applied_accounts(history, read_regions_on_disk(root, applied), forgets=forget_removed)
+    by_region = {path: [each for each in accounts if each.region == path] for path in applied}
+    return replace(committed, accounts={**committed.accounts, **by_region})
 
 
 def forgotten_text(committed: Committed) -> bytes:
@@ -121,67 +70,34 @@ def forgotten_text(committed: Committed) -> bytes:
     return f"# {provenance_header('fleet/')}\n# {description}\n{committed.forgotten}\n".encode()
 
 
-def _read_history(root: Path, branches: Collection[str]) -> _History:
-    try:
-        parents = git.existing_commits(root, ["HEAD", "MERGE_HEAD"])
-    except UserError:  # Git cannot read a repository here.
-        return _History(parents=[read_disk(root)])
-    if not parents:
-        return _History(parents=[])
-
-    merge_bases = sorted(set(_merge_bases(root, branches)).difference(parents))
-    grandparents = git.existing_commits(root, ["HEAD^"])
-    return _History(
-        parents=[read_commit(root, commit) for commit in reversed(parents)],
-        merge_bases=[read_commit(root, commit) for commit in merge_bases],
-        grandparent=read_commit(root, grandparents[0]) if grandparents else None,
-    )
-
-
-def _merge_bases(root: Path, branches: Collection[str]) -> Iterator[str]:
-    """Yield the merge base of HEAD with each branch that this clone has, preferring the remote branch."""
-    for branch in sorted(branches):
-        if base := git.newest_merged_commit(root, git.merged_refs(root, branch)):
-            yield base
-
-
-def _combine(history: _History, forgotten: int) -> Committed:
-    replaced = [*history.merge_bases, *history.parents]
+def _synced(history: History) -> Committed:
+    forgotten = history.count + history.forgets
+    parents = [_without_records(each) if history.forgets else each for each in history.parents]
 
     # What version 3.1.0 has removed is not added, so that the upgrade deletes nothing.
-    if not all(parent.records_removals for parent in history.parents):
-        history = _History(parents=history.parents)
+    looks_back = all(parent.records_removals for parent in parents)
+    versions = []
+    for source in history.sources():
+        version = source.version
+        if looks_back and not source.is_parent and version.records_removals:
+            versions.append(version if version.forgotten == forgotten else _without_records(version))
+    versions += parents
 
-    versions = [*_earlier_versions(history, forgotten), *history.parents]
-    paths: set[str] = set()
-    for version in versions:
-        paths.update(version.paths)
+    last_removed = None
+    if looks_back and history.grandparent and not history.forgets:
+        removed = set(history.grandparent.paths).difference(parents[-1].paths)
+        last_removed = replace(history.grandparent, paths=removed)
 
     return Committed(
+        history=history,
         deployed=combined(version.deployed for version in versions),
-        paths=paths,
+        paths={path for version in versions for path in version.paths},
         forgotten=forgotten,
-        replaced=replaced,
-        last_removed=_removed_by_head(history),
+        replaced=[*history.merge_bases, *parents],
+        last_removed=last_removed,
+        grants=group_by(read_grants(history), lambda each: each.region),
+        accounts=group_by(synced_accounts(history), lambda each: each.region),
     )
-
-
-def _earlier_versions(history: _History, forgotten: int) -> Iterator[Version]:
-    """Yield the versions before the parents, without the records that were forgotten since."""
-    for version in (*history.merge_bases, history.grandparent):
-        if version is None or not version.records_removals:
-            continue
-        if version.forgotten == forgotten:
-            yield version
-        else:
-            yield _without_records(version)
-
-
-def _removed_by_head(history: _History) -> Version | None:
-    if history.grandparent is None:
-        return None
-    head = history.parents[-1]
-    return replace(history.grandparent, paths=set(history.grandparent.paths).difference(head.paths))
 
 
 def _without_records(version: Version) -> Version:
@@ -217,13 +133,12 @@ def _without_records(version: Version) -> Version:
 def _unsynced_directories(version: Version) -> set[str]:
     """Return the directories that keep their records, because an override has kept commits from a cluster."""
     deployed = version.deployed
-    behind = {name for name, each in deployed.applications.items() if each.override or each.held_by}
-    if not behind:
+    if not deployed.pinned:
         return set()
 
     objects = _objects_by_directory(deployed, version.paths)
     maybe_not_adopted = set()
-    for directory in behind:
+    for directory in deployed.pinned:
         for identity in objects.get(directory, ()):
             maybe_not_adopted.add((deployed.applications[directory].cluster, identity))
 
@@ -233,7 +148,7 @@ def _unsynced_directories(version: Version) -> set[str]:
         cluster = deployed.applications[directory].cluster
         if any((cluster, identity) in maybe_not_adopted for identity in moved):
             previous_owners.add(directory)
-    return behind | previous_owners
+    return previous_owners | deployed.pinned
 
 
 def _objects_by_directory(deployed: Deployed, paths: Iterable[str]) -> dict[str, list[ObjectId]]:

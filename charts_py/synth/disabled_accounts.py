@@ -16,7 +16,7 @@ from charts_py.contract import names
 from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.region import Region
-from charts_py.contract.repository import APP
+from charts_py.contract.repository import APP, path_in_region
 from charts_py.output.canonical import provenance_header, to_yaml
 from charts_py.output.file_names import file_name
 from charts_py.resources.credentials import postgresql, redis
@@ -42,9 +42,9 @@ def with_disabled_accounts(
 
     files, objects = dict(built.files), dict(built.objects)
     for account in committed:
-        if ObjectId.of(account.manifest) in declared:
+        if account.key in declared:
             continue
-        directory = account.path.rpartition("/")[0]
+        directory = path_in_region(account.path).rpartition("/")[0]
         if region.separate_applications and directory.startswith(f"{names.APP_PART}/"):
             directory = f"core/{directory}"  # A team's AppProject has no access to NovaCron's namespace.
         for manifest in _disabled(region, account, managed_roles):

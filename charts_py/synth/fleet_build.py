@@ -135,7 +135,7 @@ def build_tree(
     written = {}
     for region in regions:
         path = region.path
-        kept = with_kept_grants(by_name[region.environment], region, builds, committed.grants)
+        kept = with_kept_grants(by_name[region.environment], region, builds, committed)
         written[path] = with_disabled_accounts(region, kept.built, committed.accounts.get(path, ()))
         findings_by_cluster[path] = without_revoking_patches(findings_by_cluster[path], region, kept.revoked)
     fleet = _BuiltFleet(environments=environments, regions=regions, builds=written)

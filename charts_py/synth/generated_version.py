@@ -7,21 +7,28 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache, partial
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from charts_py.contract import path_checks
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, FORGOTTEN_FILE, GENERATED
 from charts_py.generated_files.argocd_files import is_argocd_file, parse_deployed
 from charts_py.inputs import git
 from charts_py.inputs.documents import parse_objects
+from charts_py.output.ownership import identifies_itself
 from charts_py.resources.argocd.deployed import Deployed
 
 _FORGOTTEN_PATH: Final = f"{ARGOCD}/{FORGOTTEN_FILE}"
 _COUNT: Final = re.compile(rb"^\d{1,9}(?=\s*$)", re.MULTILINE)
 
 _Reader = Callable[[Sequence[str]], Sequence[bytes | None]]
+
+
+class StoredObject(NamedTuple):
+    path: str
+    content: bytes
+    manifest: Manifest
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -43,14 +50,18 @@ class Version:
 
     def objects(self, paths: Sequence[str]) -> Iterator[tuple[str, Manifest]]:
         """Yield the objects in these files, each with a description that names it and its file."""
-        if not paths:
-            return
+        for path, _, manifest in self._objects(paths):
+            yield f"{ObjectId.of(manifest)} ({path})", manifest
 
-        for path, content in zip(paths, self.read(paths), strict=True):
-            if not path.endswith(".yaml"):
-                continue
-            for identity, manifest in (parse_objects(content) or {}).items():
-                yield f"{identity} ({path})", manifest
+    def generated_objects(self, paths: Iterable[str]) -> list[StoredObject]:
+        """Return the objects in those of these files that NovaCron wrote, ordered by path."""
+        return [each for each in self._objects(sorted(paths)) if identifies_itself(each.path, each.content)]
+
+    def _objects(self, paths: Sequence[str]) -> Iterator[StoredObject]:
+        paths = [path for path in paths if path.endswith(".yaml")]
+        for path, content in zip(paths, self.read(paths) if paths else (), strict=True):
+            for manifest in (parse_objects(content) or {}).values():
+                yield StoredObject(path, content or b"", manifest)
 
 
 @lru_cache(maxsize=4)

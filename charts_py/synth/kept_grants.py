@@ -23,7 +23,10 @@ from charts_py.generated_files.access_grants import Grant, Owner, State
 from charts_py.output.canonical import provenance_header, to_yaml
 from charts_py.output.file_names import file_name
 from charts_py.resources.additions import is_deleted_by_patch
-from charts_py.synth.grant_history import CommittedGrant, GrantFile, GrantHistory
+from charts_py.synth.committed import Committed
+from charts_py.synth.generated_version import StoredObject
+from charts_py.synth.grant_history import CommittedGrant
+from charts_py.synth.history import History, unforgotten
 from charts_py.validation.checks.patches import UNMATCHED
 
 if TYPE_CHECKING:
@@ -36,7 +39,7 @@ class WithGrants(NamedTuple):
 
 
 def with_kept_grants(
-    environment: Environment, region: Region, builds: Mapping[str, BuildResult], history: GrantHistory
+    environment: Environment, region: Region, builds: Mapping[str, BuildResult], committed: Committed
 ) -> WithGrants:
     """Add the kept grants, and the record of each chart that has or had grants, to a region's files.
 
@@ -46,17 +49,19 @@ def with_kept_grants(
     if not (region.runtime and region.synced_by_argocd):
         return WithGrants(built)
 
-    removed = list(_removed_grants(environment, region, builds, history))
+    removed = list(_removed_grants(environment, region, builds, committed))
     files, objects = dict(built.files), dict(built.objects)
     for path, file in _kept_files(removed, built).items():
         files[path], objects[path] = file.content, (file.manifest,)
 
     by_owner = group_by(removed, lambda each: each.owner)
     for owner in sorted({*by_owner, *_declaring_owners(region, built)}):
-        states = {each.grant: each.state for each in by_owner.get(owner, ())}
+        states = {
+            each.key: State.REVOKED if each.is_revoked else State.KEPT for each in by_owner.get(owner, ())
+        }
         files[path_in_region(owner.record_path)] = access_grants.record_text(states)
 
-    revoked = [each.grant for each in removed if each.state is State.REVOKED]
+    revoked = [each.key for each in removed if each.is_revoked]
     return WithGrants(replace(built, files=files, objects=objects), revoked)
 
 
@@ -85,49 +90,47 @@ def _declaring_owners(region: Region, built: BuildResult) -> Iterator[Owner]:
 
 
 def _removed_grants(
-    environment: Environment, region: Region, builds: Mapping[str, BuildResult], history: GrantHistory
+    environment: Environment, region: Region, builds: Mapping[str, BuildResult], committed: Committed
 ) -> Iterator[CommittedGrant]:
     """Yield each earlier grant that the app no longer declares and that needs a record, in its new state."""
-    in_parents = history.in_parents.get(region.path, ())
-    in_earlier = history.in_earlier.get(region.path, ()) if region.separate_applications else ()
-    if not in_parents and not in_earlier:
+    entries = [
+        each
+        for each in committed.grants.get(region.path, ())
+        if each.source.is_parent or region.separate_applications
+    ]
+    if not entries:
         return
 
     built = builds[region.path]
     declared = access_grants.grants_in(built.manifests)
     namespaces = {ObjectId.of(manifest).namespace for manifest in built.manifests}
-    pinned = _pinned_layers(environment, history)
-    not_yet_removed = {each.grant for each in (*in_parents, *in_earlier) if each.state is State.DECLARED}
+    pinned = _pinned_layers(environment, committed.history)
 
-    latest = _by_grant(in_parents)
-    for grant, committed in _by_grant(in_earlier).items():
-        latest.setdefault(grant, committed)
+    def is_held(entry: CommittedGrant) -> bool:
+        return entry.owner.layer in pinned or _is_deleted_by_patch(region, entry.key)
 
-    for grant, committed in latest.items():
-        if grant in declared:
-            continue
-        is_deleted = _is_deleted_by_patch(region, grant)
-        is_needed = grant in not_yet_removed or committed.owner.layer in pinned
-        if history.forgets and not is_needed and not is_deleted:
-            continue
-        is_revoked = (
-            is_deleted
-            or committed.state is State.REVOKED
-            or not _can_sync(region, grant, namespaces)
-            or not _is_running(committed.owner.layer, environment, builds)
-        )
-        yield replace(committed, state=State.REVOKED if is_revoked else State.KEPT)
+    for entry in unforgotten(entries, forgets=committed.history.forgets, is_held=is_held):
+        if entry.key not in declared:
+            is_revoked = (
+                entry.is_revoked
+                or _is_deleted_by_patch(region, entry.key)
+                or not _can_sync(region, entry.key, namespaces)
+                or not _is_running(entry.owner.layer, environment, builds)
+            )
+            yield replace(entry, is_revoked=is_revoked)
 
 
-def _by_grant(versions: Iterable[CommittedGrant]) -> dict[Grant, CommittedGrant]:
-    """Return the last version of each grant. A revocation on either side of a merge wins."""
-    return {each.grant: each for each in sorted(versions, key=lambda each: each.state is State.REVOKED)}
-
-
-def _pinned_layers(environment: Environment, history: GrantHistory) -> set[str]:
+def _pinned_layers(environment: Environment, history: History) -> set[str]:
     """Return the layers with an override in any region, because it can also hold the other regions."""
-    committed = {each.layer for each in history.pinned if each.environment == environment.name}
-    return committed | {name for name, settings in environment.argocd.layers.items() if settings.overrides}
+    layers = _overridden_layers(environment)
+    for source in history.sources():
+        owners = map(Owner.of_application, source.version.deployed.pinned)
+        layers.update(each.layer for each in owners if each.environment == environment.name)
+    return layers
+
+
+def _overridden_layers(environment: Environment) -> set[str]:
+    return {name for name, settings in environment.argocd.layers.items() if settings.overrides}
 
 
 def _is_running(layer: str, environment: Environment, builds: Mapping[str, BuildResult]) -> bool:
@@ -135,8 +138,7 @@ def _is_running(layer: str, environment: Environment, builds: Mapping[str, Build
 
     Earlier overrides do not count: the result would change with a later commit that touches nothing.
     """
-    overridden = {name for name, settings in environment.argocd.layers.items() if settings.overrides}
-    if not overridden.isdisjoint((layer, names.APP_PART)):
+    if not _overridden_layers(environment).isdisjoint((layer, names.APP_PART)):
         return True
     directories = (f"{layer}/", f"core/{layer}/")
     return any(
@@ -161,17 +163,20 @@ def _can_sync(region: Region, grant: Grant, namespaces: Collection[str]) -> bool
     return region.postgresql is not None
 
 
-def _kept_files(removed: Sequence[CommittedGrant], built: BuildResult) -> dict[str, GrantFile]:
+def _kept_files(removed: Sequence[CommittedGrant], built: BuildResult) -> dict[str, StoredObject]:
     """Return the files of the kept grants, by their path in the region."""
-    kept = [each for each in removed if each.state is State.KEPT]
+    kept = [each for each in removed if not each.is_revoked]
+    kept.sort(
+        key=lambda each: not each.source.is_parent
+    )  # A restored policy must not rename an existing one.
     taken = set(map(ObjectId.of, built.manifests)) if kept else set()
 
     files = {}
     for committed in kept:
         for file in committed.files:
-            is_policy = committed.grant.kind != access_grants.ACCOUNT_KIND
+            is_policy = committed.key.kind != access_grants.ACCOUNT_KIND
             if is_policy and ObjectId.of(file.manifest) in taken:
-                file = _renamed(file, committed.grant.name)
+                file = _renamed(file, committed.key.name)
             identity = ObjectId.of(file.manifest)
             if identity not in taken:
                 taken.add(identity)
@@ -179,6 +184,6 @@ def _kept_files(removed: Sequence[CommittedGrant], built: BuildResult) -> dict[s
     return files
 
 
-def _renamed(file: GrantFile, name: str) -> GrantFile:
+def _renamed(file: StoredObject, name: str) -> StoredObject:
     manifest = {**file.manifest, "metadata": {**file.manifest["metadata"], "name": name}}
-    return GrantFile(manifest=manifest, content=to_yaml(manifest, provenance_header(APP)))
+    return file._replace(manifest=manifest, content=to_yaml(manifest, provenance_header(APP)))

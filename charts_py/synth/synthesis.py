@@ -39,7 +39,7 @@ from charts_py.synth.cache import (
     written_files,
 )
 from charts_py.synth.cdk8s_config import skipped_validation_warnings
-from charts_py.synth.committed import Committed, read_committed, with_applied_accounts
+from charts_py.synth.committed import Committed, read_committed
 from charts_py.synth.editor_schema import create_editor_schema, update_editor_schema
 from charts_py.synth.fleet_build import Tree, build_tree
 from charts_py.synth.ignored_files import find_ignored, ignored_warning
@@ -76,11 +76,7 @@ def run_pipeline(
     sources, unusable = _read_supported(fleet, request.environment)
     check_shared_add_ons(sources)
     environments = [_with_argocd_folder(file.environment, request.root) for file in sources]
-    committed = Committed()
-    if branches := {each.argocd.revision for each in environments if each.argocd.mode != "none"}:
-        committed = read_committed(request.root, branches, forget_removed=request.forget_removed)
-    regions = [region for environment in environments for region in environment.regions]
-    committed = with_applied_accounts(committed, request.root, regions, forget_removed=request.forget_removed)
+    committed = read_committed(request.root, environments, forget_removed=request.forget_removed)
 
     installation_warnings = pin_warnings(request.root)
     wait_for_cdk8s()

@@ -82,6 +82,11 @@ class Deployed:
         """Return the Application that syncs a generated file, or None if there is none."""
         return self.applications.get(self.directory_of(path) or "")
 
+    @cached_property
+    def pinned(self) -> frozenset[str]:
+        """The directories from which an override keeps new commits, in its own region or in a later one."""
+        return frozenset(name for name, each in self.applications.items() if each.override or each.held_by)
+
     def can_prune(self, application: DeployedApplication, identity: ObjectId) -> bool:
         """Return whether the Application's project lets it see an object. A user's own project does."""
         grants = self.projects.get((application.instance, application.project))
