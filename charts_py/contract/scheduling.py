@@ -59,7 +59,9 @@ def untolerated_taint(spec: Object, taints: Iterable[Object]) -> str:
 
 
 def amounts(quantities: Object) -> Counter[str]:
-    return Counter({resource: parse_quantity(value) or 0 for resource, value in quantities.items()})
+    """Omit a value that is not a quantity, so that it sets no limit and replaces no other value."""
+    parsed = {resource: parse_quantity(value) for resource, value in quantities.items()}
+    return Counter({resource: amount for resource, amount in parsed.items() if amount is not None})
 
 
 def pod_resources(spec: Object, section: str) -> Counter[str]:

@@ -42,3 +42,10 @@ SIDECAR = {**cpu(limits=1), "restartPolicy": "Always"}
 def test_pod_resources_follow_defaults_start_order_and_pod_level_values(spec, requests, limits):
     assert pod_resources(spec, "requests") == amounts({"cpu": requests})
     assert pod_resources(spec, "limits") == amounts({"cpu": limits})
+
+
+def test_invalid_quantity_is_unknown_and_does_not_replace_the_containers_total():
+    assert dict(amounts({"cpu": "1", "memory": "1GB"})) == {"cpu": 10**9}
+    containers = [{"resources": {"requests": {"memory": "1Gi"}}}]
+    spec = {"resources": {"requests": {"memory": "2GB"}}, "containers": containers}
+    assert pod_resources(spec, "requests") == amounts({"memory": "1Gi"})

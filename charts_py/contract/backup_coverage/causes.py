@@ -9,6 +9,7 @@ from charts_py.contract import labels, names
 from charts_py.contract.backup_coverage.inventory import Inventory
 from charts_py.contract.backup_coverage.records import Backup, Claim
 from charts_py.contract.program.wording import join_truncated
+from charts_py.contract.schema.quantity import is_smaller
 
 
 @dataclass(frozen=True)
@@ -80,7 +81,7 @@ def _competing_volumes(inventory: Inventory, claim: Claim) -> Cause | None:
     competing = []
     for volume in inventory.volumes.values():
         is_offered = volume.is_unreserved and volume.storage_class == claim.storage_class
-        if is_offered and volume.is_block == is_block and volume.size >= claim.size:
+        if is_offered and volume.is_block == is_block and not is_smaller(volume.size, claim.size):
             competing.append(volume.name)
     if not competing:
         return None

@@ -12,7 +12,6 @@ from typing import Any, Final
 from charts_py.contract import labels, names, selectors
 from charts_py.contract.accessors import integer, mapping, mappings, string_map, text, texts, value_at
 from charts_py.contract.cron import overdue_after
-from charts_py.contract.schema.quantity import parse_quantity
 
 BACKUP_UID_LABEL: Final = "velero.io/backup-uid"
 
@@ -33,7 +32,7 @@ class Claim:
     created_at: float
     volume: str
     storage_class: str | None
-    size: int
+    size: str
     is_excluded: bool
     is_ephemeral: bool
 
@@ -48,7 +47,7 @@ class Claim:
             created_at=_time(manifest, "metadata", "creationTimestamp"),
             volume=text(manifest, "spec", "volumeName"),
             storage_class=value_at(manifest, "spec", "storageClassName"),
-            size=parse_quantity(text(manifest, "spec", "resources", "requests", "storage")) or 0,
+            size=text(manifest, "spec", "resources", "requests", "storage"),
             is_excluded=has_exclusion_label(manifest),
             is_ephemeral=any(owner.get("kind") == "Pod" for owner in owners),
         )
@@ -70,7 +69,7 @@ class Volume:
     name: str
     phase_since: float
     storage_class: str
-    size: int
+    size: str
     csi_driver: str
     is_host_path: bool
     is_cloud_disk: bool
@@ -88,7 +87,7 @@ class Volume:
             name=text(manifest, "metadata", "name"),
             phase_since=_time(manifest, "status", "lastPhaseTransitionTime"),
             storage_class=text(spec, "storageClassName"),
-            size=parse_quantity(text(spec, "capacity", "storage")) or 0,
+            size=text(spec, "capacity", "storage"),
             csi_driver=text(spec, "csi", "driver"),
             is_host_path="hostPath" in spec,
             is_cloud_disk=any(each in spec for each in _CLOUD_DISKS),

@@ -135,7 +135,8 @@ def _buffers_problem(name: str, value: str, server: Server) -> str | None:
         return None
     amounts = {**mapping(server.resources, "limits"), **mapping(server.resources, "requests")}
     huge_pages = [amount for key, amount in amounts.items() if str(key).startswith("hugepages-")]
-    if _webhook_size(value) > max(_bytes(each) or 0 for each in (request, *huge_pages)):
+    sizes = map(_bytes, (request, *huge_pages))
+    if all(size is not None and _webhook_size(value) > size for size in sizes):
         fix = f"lower it, or raise {server.section}.resources.requests.memory"
         if value.isdigit():
             fix = "add a unit, because CloudNativePG reads a plain number as MB"

@@ -15,7 +15,7 @@ from typing import Final, Literal
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, text, texts
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.schema.quantity import parse_quantity
+from charts_py.contract.schema.quantity import is_smaller
 from charts_py.restore.decisions import shared_storage
 from charts_py.restore.decisions.inventory import (
     claim_reference,
@@ -169,7 +169,7 @@ def candidates(
     spec: Manifest, volumes: Iterable[Manifest], classes: Mapping[str, Manifest]
 ) -> list[Manifest]:
     """Return the unclaimed volumes that Kubernetes could bind to a PVC with this spec, on any node."""
-    requested = parse_quantity(text(spec, "resources", "requests", "storage")) or 0
+    requested = text(spec, "resources", "requests", "storage")
     matches = []
     for volume in volumes:
         offer = volume["spec"]
@@ -179,7 +179,7 @@ def candidates(
             text(offer, "storageClassName") == _class_name(spec, classes)
             and offer.get("volumeMode", "Filesystem") == spec.get("volumeMode", "Filesystem")
             and set(texts(spec, "accessModes")) <= set(offer["accessModes"])
-            and requested <= (parse_quantity(offer["capacity"]["storage"]) or 0)
+            and not is_smaller(offer["capacity"]["storage"], requested)
         ):
             matches.append(volume)
     return matches

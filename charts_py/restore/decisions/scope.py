@@ -11,7 +11,7 @@ from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.schema.quantity import parse_quantity
+from charts_py.contract.schema.quantity import parse
 from charts_py.restore.decisions.errors import RestoreError
 from charts_py.restore.decisions.inventory import (
     MEMBER_CLAIMS,
@@ -226,7 +226,7 @@ def _largest_size(*claims: Manifest | None) -> str:
     """A PVC that was recreated from Git can request less than the capacity of its expanded volume."""
     sizes = [text(each, "spec", "resources", "requests", "storage") for each in claims]
     sizes += [text(each, "status", "capacity", "storage") for each in claims]
-    return max(sizes, key=lambda size: parse_quantity(size) or 0)
+    return max(filter(None, sizes), key=lambda size: parse(size).nano)
 
 
 def _set_source(volume: Volume, record: Manifest) -> None:
@@ -247,7 +247,7 @@ def _set_source(volume: Volume, record: Manifest) -> None:
 
 
 def requested_bytes(claim_spec: Manifest) -> int:
-    return (parse_quantity(claim_spec["resources"]["requests"]["storage"]) or 0) // 10**9
+    return parse(claim_spec["resources"]["requests"]["storage"]).units
 
 
 def _select_secrets(scope: Scope, situation: Situation) -> None:

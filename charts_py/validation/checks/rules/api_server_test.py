@@ -9,6 +9,7 @@ IMAGE = "imageName: 'ghcr.io/cloudnative-pg/postgresql:17.6-minimal-trixie'"
         ("shared_buffers: 2GB", "resources: {requests: {memory: 1Gi}}", True),
         ("shared_buffers: 2GB", "resources: {requests: {memory: 3e9}}", False),
         ("shared_buffers: 2GB", "resources: {requests: {memory: 1Gi}, limits: {hugepages-2Mi: 2Gi}}", False),
+        ("shared_buffers: 2GB", "resources: {requests: {memory: 1Gi}, limits: {hugepages-2Mi: 2GB}}", False),
         ("shared_buffers: 2GB", "", False),
         ("wal_log_hints: 'off'", "instances: 3", True),
         ("wal_log_hints: 'off'", "instances: 1", False),
