@@ -25,6 +25,8 @@ class WorkloadKind:
     """The path of the pod template."""
     long_running: bool = False
     """Whether it keeps the pods of its immutable `spec.selector` running."""
+    finishes: bool = False
+    """Whether its pods run to completion."""
     replicated: bool = False
     """Whether `spec.replicas` is its number of pods, so that an autoscaler can scale it."""
     rolls_out: bool = False
@@ -40,12 +42,13 @@ WORKLOAD_KINDS: Final = {
     "StatefulSet.apps": WorkloadKind(long_running=True, replicated=True, rolls_out=True),
     "DaemonSet.apps": WorkloadKind(long_running=True, rolls_out=True),
     "ReplicaSet.apps": WorkloadKind(long_running=True, replicated=True),
-    "Job.batch": WorkloadKind(),
-    "CronJob.batch": WorkloadKind(template=("spec", "jobTemplate", "spec", "template")),
+    "Job.batch": WorkloadKind(finishes=True),
+    "CronJob.batch": WorkloadKind(template=("spec", "jobTemplate", "spec", "template"), finishes=True),
     ROLLOUT: WorkloadKind(long_running=True, replicated=True, rolls_out=True, surges=True),
 }
 
 LONG_RUNNING: Final = tuple(name for name, kind in WORKLOAD_KINDS.items() if kind.long_running)
+FINISHING: Final = tuple(name for name, kind in WORKLOAD_KINDS.items() if kind.finishes)
 REPLICATED: Final = tuple(name for name, kind in WORKLOAD_KINDS.items() if kind.replicated)
 ROLLED_OUT: Final = tuple(name for name, kind in WORKLOAD_KINDS.items() if kind.rolls_out)
 SURGING: Final = tuple(name for name, kind in WORKLOAD_KINDS.items() if kind.surges)

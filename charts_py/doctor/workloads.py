@@ -11,7 +11,7 @@ from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.node_filters import Pod
 from charts_py.contract.region import Region
 from charts_py.contract.scheduling import REQUIRED, Object
-from charts_py.contract.workload_kinds import AUTOSCALER_KINDS, scale_target, template_owner
+from charts_py.contract.workload_kinds import AUTOSCALER_KINDS, FINISHING, scale_target, template_owner
 from charts_py.validation.checks.pods import PodTemplate, pod_template
 
 
@@ -34,7 +34,7 @@ class Workload:
 
     @property
     def is_temporary(self) -> bool:
-        return self.owner.kind in ("Job", "CronJob")
+        return qualified_kind(self.owner) in FINISHING
 
 
 def of_kind(manifests: Sequence[Manifest], kind: str) -> list[Manifest]:

@@ -11,7 +11,7 @@ from charts_py.contract.accessors import entries, identify, mapping, mappings, s
 from charts_py.contract.grouping import group_by
 from charts_py.contract.labels import NO_BACKUP
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
-from charts_py.contract.workload_kinds import WORKLOAD_KINDS
+from charts_py.contract.workload_kinds import FINISHING, WORKLOAD_KINDS
 
 EXCLUDES_ANNOTATION: Final = "backup.velero.io/backup-volumes-excludes"
 
@@ -29,7 +29,7 @@ class Mount:
 
     @property
     def is_of_job(self) -> bool:
-        return self.owner.kind in ("Job", "CronJob")
+        return qualified_kind(self.owner) in FINISHING
 
 
 class Exclusion(Enum):

@@ -17,6 +17,7 @@ import re
 from typing import Final
 
 from charts_py.contract.schema.patterns import LABEL_VALUE
+from charts_py.contract.workload_kinds import AUTOSCALER_KINDS
 from charts_py.review.change import Change
 from charts_py.review.model import ObjectReview
 
@@ -34,9 +35,10 @@ _VERSION_FIELD: Final = re.compile(
 )
 """The fields that an ordinary image or chart update changes."""
 
+_BOUNDS: Final = "|".join(f"{kind.minimum.field}|{kind.maximum.field}" for kind in AUTOSCALER_KINDS.values())
 _FIELD_WITHOUT_REFERENCES: Final = re.compile(
-    r"""
-      spec\.(replicas|minReplicas|maxReplicas)   # The size of a workload, or its autoscaler's limits.
+    rf"""
+      spec\.(replicas|{_BOUNDS})                 # The size of a workload, or its autoscaler's limits.
     | spec\.schedule                             # A schedule, as in a CronJob.
     | .*\.env\[[^]]*\]\.value                    # A literal `env[NAME].value`, but not `valueFrom`.
 

@@ -414,6 +414,32 @@ def test_violation_is_reported_at_the_right_object_and_field(baseline, case):
     assert baseline.locations(rule) == [(expected_object, expected_field)]
 
 
+def reported_fields(baseline):
+    return {(each.rule, each.object.name, each.field) for each in baseline.findings()}
+
+
+@parametrize_cases([case for case in VIOLATIONS if case[1] == API and "strategy" not in case[2]])
+def test_rollout_has_the_findings_of_a_deployment(baseline, case):
+    baseline.put(*case[1:4])
+    expected = reported_fields(baseline)
+    deployment = baseline.get(API)
+    references = [baseline.get(HPA)["spec"]["scaleTargetRef"], baseline.get(VPA)["spec"]["targetRef"]]
+    for each in (deployment, *references):
+        each.update(apiVersion="argoproj.io/v1alpha1", kind="Rollout")
+    assert reported_fields(baseline) == expected
+
+
+def test_pod_template_of_a_rollout_is_checked_unless_it_has_a_workload_ref(baseline):
+    baseline.add(
+        "{apiVersion: argoproj.io/v1alpha1, kind: Rollout, metadata: {name: web, namespace: novacron},"
+        " spec: {template: {spec: {containers: [{name: web}]}}}}"
+    )
+    rollout = "Rollout.argoproj.io novacron/web"
+    assert baseline.locations("field-invalid") == [(rollout, f"{CONTAINER}.image")]
+    baseline.put(rollout, "spec.workloadRef", baseline.get(HPA)["spec"]["scaleTargetRef"])
+    assert baseline.locations("field-invalid") == []
+
+
 EXAMPLES = yaml.load(Path(__file__).with_name("rule_examples.yaml").read_text(), yaml.CSafeLoader)
 
 

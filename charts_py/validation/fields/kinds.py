@@ -7,6 +7,7 @@ from typing import Final
 
 from charts_py.contract.accessors import mapping, string_map, text
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.workload_kinds import HPA, ROLLOUT
 from charts_py.validation.fields import network, rbac, workloads
 from charts_py.validation.fields.formats import DATA_KEY, DNS_LABEL, text_format
 from charts_py.validation.fields.pods import POD_SPEC_WITH_HOSTNAME
@@ -54,11 +55,13 @@ _KINDS: Final = {
     "Pod": _with_spec(POD_SPEC_WITH_HOSTNAME),
     "Deployment.apps": _with_spec(workloads.DEPLOYMENT_SPEC),
     "DaemonSet.apps": _with_spec(workloads.DAEMON_SET_SPEC),
+    "ReplicaSet.apps": _with_spec(workloads.REPLICA_SET_SPEC),
+    ROLLOUT: _OBJECT.extended(spec=workloads.ROLLOUT_SPEC),
     "StatefulSet.apps": _with_spec(workloads.STATEFUL_SET_SPEC, name=DNS_LABEL),
     # A Job's name becomes a label value, and a CronJob appends 11 characters to name its Jobs.
     "Job.batch": _with_spec(workloads.JOB_SPEC, name=_name_of_up_to(63)),
     "CronJob.batch": _with_spec(workloads.CRON_JOB_SPEC, name=_name_of_up_to(52)),
-    "HorizontalPodAutoscaler.autoscaling": _with_spec(workloads.HPA_SPEC),
+    HPA: _with_spec(workloads.HPA_SPEC),
     "PodDisruptionBudget.policy": _OBJECT.extended(spec=Fields(selector=SELECTOR)),
     "Service": _with_spec(network.SERVICE_SPEC),
     "Ingress.networking.k8s.io": _with_spec(network.INGRESS_SPEC),

@@ -66,23 +66,31 @@ def _surges_or_stops_pods(strategy: Section) -> Iterator[Invalid]:
         yield Invalid("rollingUpdate", message)
 
 
-_LONG_RUNNING: Final = Fields(
+REPLICA_SET_SPEC: Final = Fields(
     _pods_have_no_deadline,
     replicas=NOT_NEGATIVE,
     minReadySeconds=NOT_NEGATIVE,
     selector=SELECTOR,
     template=_TEMPLATE,
 )
+
+
+def _own_pods_are_valid(rollout: Section) -> list[Invalid]:
+    """The API server refuses the Rollout's ReplicaSets. With `workloadRef`, its own template is unused."""
+    return [] if is_set(rollout, "workloadRef") else REPLICA_SET_SPEC.problems(rollout)
+
+
+ROLLOUT_SPEC: Final = Fields(_own_pods_are_valid)
 _STRATEGY: Final = Fields(only_if("type", (None, "RollingUpdate"), "rollingUpdate"))
-DEPLOYMENT_SPEC: Final = _LONG_RUNNING.extended(
+DEPLOYMENT_SPEC: Final = REPLICA_SET_SPEC.extended(
     _deadline_exceeds_ready_time,
     revisionHistoryLimit=NOT_NEGATIVE,
     strategy=_STRATEGY.extended(rollingUpdate=Fields(_rollout_can_start)),
 )
-DAEMON_SET_SPEC: Final = _LONG_RUNNING.extended(
+DAEMON_SET_SPEC: Final = REPLICA_SET_SPEC.extended(
     revisionHistoryLimit=NOT_NEGATIVE, updateStrategy=Fields(_surges_or_stops_pods)
 )
-STATEFUL_SET_SPEC: Final = _LONG_RUNNING.extended(
+STATEFUL_SET_SPEC: Final = REPLICA_SET_SPEC.extended(
     ordinals=Fields(start=NOT_NEGATIVE),
     serviceName=or_empty(DNS_LABEL),
     template=_TEMPLATE.extended(spec=POD_SPEC),

@@ -9,8 +9,9 @@ from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, string_map, text, value_at
 from charts_py.contract.finding import Finding
 from charts_py.contract.kinds import CLUSTER_SCOPED, is_built_in
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.settings.database_parameters import postgresql_problem, redis_problem
+from charts_py.contract.workload_kinds import FINISHING
 from charts_py.fleet.databases import cloudnative_pg
 from charts_py.validation.checks.cluster_view import POD, ClusterView, object_id
 from charts_py.validation.checks.pods import PodTemplate
@@ -159,11 +160,11 @@ def restart_policy_invalid(view: ClusterView) -> Iterator[Finding]:
 
 def _restart_policies(pod: PodTemplate, workload: Manifest) -> tuple[str, ...]:
     """Return the policies that a workload supports, or none if it has no restriction."""
-    if pod.owner.group == "batch":
+    if qualified_kind(pod.owner) in FINISHING:
         job = mapping(workload, "spec", "jobTemplate") or workload
         has_failure_policy = value_at(job, "spec", "podFailurePolicy") is not None
         return ("Never",) if has_failure_policy else ("Never", "OnFailure")
-    return ("Always",) if pod.owner.group == "apps" else ()
+    return ("Always",) if pod.long_running else ()
 
 
 @rule("postgresql-parameter-invalid", RuleSeverity.DEFAULT_ERROR)

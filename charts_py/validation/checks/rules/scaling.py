@@ -16,6 +16,7 @@ from charts_py.contract.workload_kinds import (
     LONG_RUNNING,
     REPLICATED,
     VPA,
+    autoscaler_kind,
     scale_target,
     target_field,
     template_owner,
@@ -153,14 +154,16 @@ def pdb_overlap(view: ClusterView) -> Iterator[Finding]:
 
 @rule("hpa-bounds-invalid", RuleSeverity.ERROR, refused=True)
 def hpa_bounds_invalid(view: ClusterView) -> Iterator[Finding]:
-    """Every HPA has 1 <= minReplicas <= maxReplicas, unless it can scale to zero."""
-    for identity, manifest in view.of_kinds(HPA):
-        low, high = value_at(manifest, "spec", "minReplicas"), value_at(manifest, "spec", "maxReplicas")
-        low = 1 if low is None or (low == 0 and _can_scale_to_zero(view, manifest)) else low
-        if isinstance(low, int) and isinstance(high, int) and not 1 <= low <= high:
-            problem = f"minReplicas {low} and maxReplicas {high} are not a valid range"
-            fix = "set minReplicas to at least 1 and at most maxReplicas"
-            yield violation(identity, "spec.minReplicas", problem, fix)
+    """No autoscaler's minimum exceeds its maximum. An HPA's is at least 1, unless it can scale to zero."""
+    for identity, manifest in view.of_kinds(HORIZONTAL):
+        kind = autoscaler_kind(manifest)
+        minimum, maximum = kind.minimum.field, kind.maximum.field
+        low, high = kind.minimum.of(manifest), value_at(manifest, "spec", maximum)
+        lowest = 0 if _can_scale_to_zero(view, manifest) else kind.minimum.default
+        if isinstance(high, int) and not lowest <= low <= high:
+            problem = f"{minimum} {low} and {maximum} {high} are not a valid range"
+            fix = f"set {minimum} to at least {lowest} and at most {maximum}"
+            yield violation(identity, f"spec.{minimum}", problem, fix)
 
 
 def _can_scale_to_zero(view: ClusterView, autoscaler: Manifest) -> bool:

@@ -62,5 +62,10 @@ def test_scaled_object_is_checked_like_an_hpa(baseline):
     baseline.put(API, "spec.replicas", 2)
     assert baseline.locations("replicas-owned-elsewhere") == [(API, "spec.replicas")]
 
+    baseline.put(scaled_object, "spec.maxReplicaCount", 4)
+    for minimum, expected in ((0, []), (4, []), (5, [(scaled_object, "spec.minReplicaCount")])):
+        baseline.put(scaled_object, "spec.minReplicaCount", minimum)
+        assert baseline.locations("hpa-bounds-invalid") == expected
+
     baseline.put(scaled_object, "spec.scaleTargetRef.name", "novacron-ap")
     assert baseline.locations("scale-target-missing") == reference
