@@ -1,9 +1,13 @@
 """The diff reports the findings that a change introduces, at the object that causes them."""
 
+import json
+
 import pytest
 import yaml
 
 from charts_py.argocd_repository.breakage import neighbors
+from charts_py.contract.finding import Finding
+from charts_py.contract.risks import RiskRule
 from tests.argocd_repository.manifests import URL, application, crd, deployment, volume
 from tests.fakes.reviewed_change import manifest
 from tests.repository import git
@@ -330,3 +334,32 @@ def test_validate_accepts_an_undeclared_port_number(repository):
             ]
         }
     )["findings"]
+
+
+OTHER_SCRIPT = {code: code + 0xFEE0 for code in range(0x21, 0x7F)}
+"""Replaces each ASCII character with its full-width form, so that no pattern matches a message."""
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_rewording_every_message_changes_no_severity_and_no_exit_code(repository, monkeypatch, case):
+    def outcome():
+        code, output = repository.run("diff", "HEAD", "--directory", "out", "--json", "--fail-on", "danger")
+        validate_code, validation = repository.run("validate", "out", "--json")
+        findings = json.loads(validation)["findings"]
+        located = {(each["rule"], each["severity"], each["file"], each["line"]) for each in findings}
+        return (code, risks(json.loads(output), list(RiskRule)), validate_code, located), validation
+
+    def reword(finding):
+        initialize(finding)
+        for name in ("problem", "fix"):
+            object.__setattr__(finding, name, getattr(finding, name).translate(OTHER_SCRIPT))
+
+    before, after, _ = CASES[case]
+    compare(repository, before, after)
+    expected, original_text = outcome()
+
+    initialize = Finding.__post_init__
+    monkeypatch.setattr(Finding, "__post_init__", reword)
+    actual, reworded_text = outcome()
+    assert reworded_text != original_text or not expected[-1]
+    assert actual == expected
