@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any, Final
 
 from charts_py.contract import labels, names
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.schema.patterns import DNS_LABEL
 from charts_py.contract.schema.setting import matches
 from charts_py.resources import rbac
@@ -93,9 +93,7 @@ def credentials(
             {"refreshInterval": _REFRESH_INTERVAL, "dataFrom": generated},
             {"templateFrom": [ca_source]},
         ),
-        *secret_reader(
-            account.secret_name, account.namespace, name, rbac.rule("", ["secrets"], ["get"], name, ca_copy)
-        ),
+        *_reader(account),
         external_secret(
             account.secret_name,
             account.namespace,
@@ -110,6 +108,30 @@ def credentials(
             {"data": {**password, **details, _CA_KEY: "{{ .ca }}"}},
         ),
     ]
+
+
+def _reader(account: Account) -> list[Manifest]:
+    name = account.platform_name
+    rule = rbac.rule("", ["secrets"], ["get"], name, f"{name}.ca")
+    return secret_reader(account.secret_name, account.namespace, name, rule)
+
+
+def is_account_rbac(manifest: Manifest) -> bool:
+    """Return whether a Role or RoleBinding only lets an account's namespace read that account's password.
+
+    This compares the permissions, because anyone can copy a name or a label.
+    """
+    identity = ObjectId.of(manifest)
+    try:
+        service, namespace, name = identity.name.split(".")
+        account = Account(service=service, namespace=namespace, name=name)
+    except ValueError:
+        return False
+    return service in ("postgresql", "redis") and any(
+        ObjectId.of(generated) == identity
+        and all(generated.get(key) == manifest.get(key) for key in ("rules", "roleRef", "subjects"))
+        for generated in _reader(account)
+    )
 
 
 def password_generator(name: str) -> Manifest:

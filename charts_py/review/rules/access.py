@@ -13,6 +13,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule
 from charts_py.inputs.redactor import is_encrypted
 from charts_py.renderers.random_marks import PREVIOUS, RANDOM
+from charts_py.resources.credentials.accounts import is_account_rbac
 from charts_py.review.model import POSTGRESQL, PROJECT, REDIS, ObjectReview
 from charts_py.review.rule_registry import on_apply
 
@@ -54,7 +55,7 @@ _Permission = tuple[str, str, str, str]
 
 @on_apply
 def role_gains_permissions(review: ObjectReview) -> Iterator[Finding]:
-    if not review.is_a(*ROLES):
+    if not review.is_a(*ROLES) or _is_for_account(review):
         return
     old_permissions = _permissions(review.old)
     gained = sorted(
@@ -123,7 +124,7 @@ def _is_broad(permission: _Permission) -> bool:
 
 @on_apply
 def role_granted_to_more_subjects(review: ObjectReview) -> Iterator[Finding]:
-    if not review.is_a(*BINDINGS):
+    if not review.is_a(*BINDINGS) or _is_for_account(review):
         return
     before, after = subjects(review.old), subjects(review.new)
     old, role = review.old_and_new("roleRef.name")
@@ -156,6 +157,11 @@ def is_broad_grant(role: Any, grantees: set[tuple[str, str]]) -> bool:
 def _subject(subject: Any) -> tuple[str, str]:
     namespace, name = value_at(subject, "namespace"), value_at(subject, "name")
     return str(value_at(subject, "kind")), f"{namespace}/{name}" if namespace else str(name)
+
+
+def _is_for_account(review: ObjectReview) -> bool:
+    """Return whether this is the RBAC object that `add_database` or `add_user` generates."""
+    return review.new is not None and is_account_rbac(review.new)
 
 
 def _unless_built_in(review: ObjectReview, risk: Finding, *, is_routine: bool) -> Finding:
