@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, text, walk_mappings
 from charts_py.contract.finding import Finding, Severity
-from charts_py.contract.manifest import ObjectId, qualified_kind
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import CRD, ObjectReview
@@ -39,25 +40,34 @@ _POSSIBLY_IN_USE: Final = Finding(
 def secret_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if not review.is_a(*_SECRET_KINDS):
         return
-    name = text(review.old, "spec", "target", "name") or review.object.name
+    name = _secret_name(review.old)
     mentions = cluster.index(_mentions)
-    is_named = (review.object.namespace, name) in mentions or (_ANY_NAMESPACE, name) in mentions
+    user = mentions.get((review.object.namespace, name)) or mentions.get((_ANY_NAMESPACE, name))
     templates = (review.old, mapping(review.old, "spec", "target", "template"))
     is_for_argocd = any(_ARGOCD_LABEL in mapping(template, "metadata", "labels") for template in templates)
-    if is_named or is_for_argocd:
+    if user is not None and qualified_kind(user) in POD_KINDS:
         yield _IN_USE
+    elif user is not None or is_for_argocd:
+        yield replace(_IN_USE, problem=f"the Secret is deleted, but {user or 'Argo CD'} may still use it")
     elif cluster.region_objects.is_complete:
         yield _UNUSED
     else:
         yield _POSSIBLY_IN_USE
 
 
-def _mentions(cluster: ClusterChange) -> set[tuple[str, str]]:
-    """Return the namespace and name of everything that a remaining object may use as a Secret.
+def _secret_name(manifest: Manifest | None) -> str:
+    return text(manifest, "spec", "target", "name") or text(manifest, "metadata", "name")
+
+
+def _mentions(cluster: ClusterChange) -> dict[tuple[str, str], ObjectId]:
+    """Return a remaining object for each namespace and name that it may use as a Secret.
 
     A pod names its Secrets in known fields. Other kinds can use any field, and any namespace.
     """
-    mentions = set()
+    secrets = {
+        (ObjectId.of(each).namespace, _secret_name(each)) for each in cluster.remaining(*_SECRET_KINDS)
+    }
+    mentions: dict[tuple[str, str], ObjectId] = {}
     for manifest in cluster.all_remaining():
         identity = ObjectId.of(manifest)
         if qualified_kind(identity) in (*_SECRET_KINDS, CRD):
@@ -65,10 +75,15 @@ def _mentions(cluster: ClusterChange) -> set[tuple[str, str]]:
         is_workload = qualified_kind(identity) in POD_KINDS
         for path, fields in walk_mappings(manifest):
             for key, value in fields.items():
-                field = f"{path}.{key}".lower()
-                if _may_name_secret(field, is_workload=is_workload):
-                    namespace = identity.namespace if is_workload else _ANY_NAMESPACE
-                    mentions |= {(namespace, name) for name in _names(value)}
+                if not _may_name_secret(f"{path}.{key}".lower(), is_workload=is_workload):
+                    continue
+                for namespace, name in _names(value):
+                    # A Secret next to the object explains a plain name, so its namesakes are not meant.
+                    is_plain = not namespace and not any("namespace" in str(each).lower() for each in fields)
+                    if is_workload:
+                        mentions[identity.namespace, name] = identity
+                    elif not (is_plain and (identity.namespace, name) in secrets):
+                        mentions.setdefault((_ANY_NAMESPACE, name), identity)
     return mentions
 
 
@@ -79,8 +94,9 @@ def _may_name_secret(field: str, *, is_workload: bool) -> bool:
     return not (is_workload or is_identity or "selector" in field or "labels." in field)
 
 
-def _names(value: Any) -> Iterator[str]:
-    """Yield the names in a string or a list of strings, each written as `NAME` or `NAMESPACE/NAME`."""
+def _names(value: Any) -> Iterator[tuple[str, str]]:
+    """Split the names in a string or a list of strings, each written as `NAME` or `NAMESPACE/NAME`."""
     for entry in value if isinstance(value, list) else [value]:
         if isinstance(entry, str):
-            yield entry.rpartition("/")[2]
+            namespace, _, name = entry.rpartition("/")
+            yield namespace, name

@@ -1,6 +1,6 @@
 import pytest
 
-from tests.fakes.reviewed_change import manifest, ratings, workload
+from tests.fakes.reviewed_change import manifest, ratings, risks, workload
 
 EXTERNAL = manifest("ExternalSecret.external-secrets.io", "source", "spec: {target: {name: web}}")
 READS_SECRET = "containers: [{name: main, envFrom: [{secretRef: {name: web}}]}]"
@@ -37,3 +37,17 @@ def test_removal_of_an_external_secret_with_its_only_user_is_a_notice():
 def test_removal_of_a_secret_that_argocd_selects_by_label_is_a_warning():
     secret = manifest("Secret", "repository", labels={"argocd.argoproj.io/secret-type": "repository"})
     assert ratings([secret], []) == {"warning dependency-removed"}
+
+
+def test_removed_chart_is_not_blamed_for_the_namesake_that_another_chart_uses():
+    others = [
+        manifest("Secret", "web", namespace="other"),
+        manifest("Ingress.networking.k8s.io", "shop", "spec: {tls: [{secretName: web}]}", "other"),
+    ]
+    assert ratings([EXTERNAL, USERS[0], *others], others, "ExternalSecret") == {"notice dependency-removed"}
+
+    others.append(
+        manifest("Queue.example.com", "orders", "spec: {auth: {name: web, namespace: shop}}", "other")
+    )
+    (risk,) = risks([EXTERNAL, USERS[0], *others], others, "ExternalSecret")
+    assert risk.problem == "the Secret is deleted, but Queue.example.com other/orders may still use it"
