@@ -29,6 +29,9 @@ class Resource:
     namespace: str
     name: str
     is_synced: bool
+    health: str = ""
+    """Empty if the Application does not record it."""
+    health_message: str = ""
 
 
 def listed_resources(application: LiveApplication) -> list[Resource]:
@@ -36,6 +39,14 @@ def listed_resources(application: LiveApplication) -> list[Resource]:
     entries = mappings(application.manifest, "status", "resources")
     results = mappings(application.manifest, "status", "operationState", "syncResult", "resources")
     entries += [each for each in results if each.get("hookType")]
+    # Argo CD 3 stores no health for each object by default, but its message can name the worst ones.
+    worst = application.status("health", "message").replace(",", " ").split()
+
+    def health(entry: object) -> str:
+        name = "/".join(filter(None, (text(entry, "namespace"), text(entry, "name"))))
+        is_worst = f"{text(entry, 'group')}/{text(entry, 'kind')}:{name}" in worst
+        return text(entry, "health", "status") or (application.status("health", "status") if is_worst else "")
+
     return [
         Resource(
             group=text(each, "group"),
@@ -44,6 +55,8 @@ def listed_resources(application: LiveApplication) -> list[Resource]:
             namespace=text(each, "namespace"),
             name=text(each, "name"),
             is_synced=each.get("status") == "Synced",
+            health=health(each),
+            health_message=text(each, "health", "message"),
         )
         for each in entries
     ]

@@ -113,9 +113,36 @@ def diagnose(application: LiveApplication, context: str, get: Get) -> Iterator[D
     diagnosis = undiagnosed(application, context, error)
     if causes and not error:
         diagnosis = replace(diagnosis, commands=[])
-    diagnosis = replace(diagnosis, causes=causes)
+    # Only a health check knows what the status of a custom resource means.
+    unhealthy = [] if causes else _unhealthy_custom_resources(application)
+    diagnosis = replace(
+        diagnosis,
+        causes=[*causes, *map(_health_cause, unhealthy)],
+        commands=[*(_describe(context, each) for each in unhealthy[:1]), *diagnosis.commands],
+    )
     yield diagnosis
     yield _with_crash_logs(diagnosis, owned, get)
+
+
+def _unhealthy_custom_resources(application: LiveApplication) -> list[Resource]:
+    custom = (each for each in listed_resources(application) if each.group and each.kind not in _BUILT_IN)
+    return [each for each in custom if each.health in ("Degraded", "Progressing", "Suspended", "Unknown")]
+
+
+def _health_cause(resource: Resource) -> Cause:
+    message = " ".join(resource.health_message.split()) or "Argo CD's health check does not pass"
+    return Cause(
+        kind=resource.kind,
+        namespace=resource.namespace,
+        name=resource.name,
+        reason=resource.health,
+        message=message,
+    )
+
+
+def _describe(context: str, resource: Resource) -> str:
+    namespace = ("-n", resource.namespace) if resource.namespace else ()
+    return _kubectl(context, "describe", f"{resource.kind}.{resource.group}/{resource.name}", *namespace)
 
 
 def _queries(resources: Sequence[Resource]) -> list[_Query]:

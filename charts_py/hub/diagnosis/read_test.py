@@ -175,3 +175,28 @@ def test_tracking_label_counts_only_without_a_tracking_annotation():
     assert causes(item("Pod", REFUSED_PULL, labels=tracked, annotations={}))
     assert not causes(item("Pod", REFUSED_PULL, labels=tracked, annotations={labels.TRACKING_ID: "west-2:"}))
     assert not causes(item("Pod", REFUSED_PULL, annotations={}))
+
+
+@pytest.mark.parametrize(
+    ("of_application", "of_resource", "message"),
+    [
+        ("Caused by apps/Deployment:shop/web, keda.sh/ScaledObject:shop/web", {}, "does not pass"),
+        ("", {"status": "Degraded", "message": "a fallback is active"}, "a fallback is active"),
+    ],
+)
+def test_custom_resource_that_only_argocd_finds_unhealthy_is_named(of_application, of_resource, message):
+    scaled = {"group": "keda.sh", "version": "v1alpha1", "kind": "ScaledObject", "namespace": "shop"}
+    resources = [
+        {"group": "apps", "kind": "Deployment", "namespace": "shop", "name": "web"},
+        {**scaled, "name": "web", "health": of_resource},
+        {**scaled, "name": "we"},
+    ]
+    manifest = region("west", resources=resources)
+    manifest["status"]["health"] = {"status": "Degraded", "message": of_application}
+
+    empty = ApiResponse(status=200, body={}, warnings=())
+    *_, diagnosis = diagnose(LiveApplication(manifest=manifest), "west", lambda _: empty)
+    (cause,) = map(str, diagnosis.causes)
+    assert cause.startswith("ScaledObject shop/web: Degraded: ")
+    assert cause.endswith(message)
+    assert diagnosis.commands[0] == "kubectl --context west describe ScaledObject.keda.sh/web -n shop"
