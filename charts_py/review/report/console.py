@@ -107,7 +107,10 @@ def _routine(entries: Iterable[grouping.Entry]) -> Iterator[StyledLine]:
         region_list = join_truncated(grouping.regions(entry.verdicts), _MAX_NAMES)
         outcome = f"{effect} ({detail})" if detail else effect
         yield _line(f"{pluralize(entry.count, entry.noun)}: {outcome} in {region_list}", _BOLD)
-        if entry.first.no_longer_synced:
+        objects = grouping.objects(entry.verdicts)
+        if len(objects) <= _MAX_LISTED and not entry.first.no_longer_synced:
+            yield from (_line(f"    {name}") for name in objects)
+        else:
             yield _line(f"    {join_truncated(entry.kinds, _MAX_LISTED)}")
         if entry.causes:
             yield _line(f"    cause: {join_truncated(entry.causes, _MAX_NAMES)}")
@@ -169,7 +172,7 @@ def _overview(report: Report, limit: int | None) -> Iterator[StyledLine]:
     for (name, detail), group in group_by(refused, lambda each: (each.object, each.detail)).items():
         region_list = join_truncated(grouping.regions(group), limit)
         yield _line(f"REFUSED: {name} in {region_list}: {detail}", _SEVERITY_STYLES[Severity.DANGER])
-    for risk, group in grouping.risks(report.verdicts).items():
+    for risk, group in grouping.risks(report.verdicts, full=limit is None).items():
         yield _risk_line(risk)
         region_list = join_truncated(grouping.regions(group), limit)
         yield _line(f"    {join_truncated(grouping.objects(group), limit)} in {region_list}")

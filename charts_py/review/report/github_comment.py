@@ -212,7 +212,7 @@ def _risks_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: in
     ]
     items += [
         (_risk_label(risk), RISK_DOCS[risk.rule], _risk_text(risk), group)
-        for risk, group in grouping.risks(verdicts).items()
+        for risk, group in grouping.risks(verdicts, full=names.full).items()
     ]
     long, short = [], []
     for (label, description), group in group_by(items, lambda item: item[:2]).items():

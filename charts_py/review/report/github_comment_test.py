@@ -140,7 +140,7 @@ def test_diffs_that_do_not_fit_are_counted_and_risks_are_kept():
 def test_every_rule_is_listed_even_if_the_risks_alone_exceed_the_limit():
     (verdict,) = make_report((None, manifest())).verdicts
     many = [
-        replace(verdict, clusters=(f"lab/r-{n}",), risks=(Finding(rule, f"{n} {'long ' * 30}", "fix it"),))
+        replace(verdict, clusters=(f"lab/r-{n}",), risks=(Finding(rule, f"{n} {'long ' * 30}", f"fix {n}"),))
         for rule in RiskRule
         for n in range(12)
     ]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import chain
 from typing import Final, NamedTuple
@@ -14,6 +14,7 @@ from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.grouping import group_by
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import qualified_kind
+from charts_py.contract.program.wording import pluralize
 from charts_py.inputs.redactor import PLACEHOLDER
 from charts_py.review.images import image_changes
 from charts_py.review.model import Effect, Report, Verdict, configuration
@@ -23,6 +24,7 @@ from charts_py.review.report import descriptions
 from charts_py.review.unified_diff import Line, object_diff
 
 _REGION_PLACEHOLDER: Final = "\0"
+_MAX_NOTICES_SHOWN: Final = 3
 _MAX_DESCRIPTIONS_SHOWN: Final = 3
 """With more changed descriptions in one object, the report counts them instead."""
 
@@ -197,12 +199,23 @@ def _key(item: _Item) -> Hashable:
     return verdict.risks if is_plain else name, outcome, bool(item.descriptions), edits
 
 
-def risks(verdicts: Iterable[Verdict]) -> dict[Finding, list[Verdict]]:
-    """Return each distinct risk with the verdicts that have it, the most severe first."""
-    groups: dict[Finding, list[Verdict]] = {}
-    for verdict in verdicts:
-        for risk in verdict.risks:
-            groups.setdefault(risk, []).append(verdict)
+def risks(verdicts: Iterable[Verdict], *, full: bool) -> dict[Finding, list[Verdict]]:
+    """Return each distinct risk with the verdicts that have it, the most severe first.
+
+    Unless `full` is true, the notices of one rule with the same fix become one risk.
+    """
+
+    def key(risk: Finding) -> Hashable:
+        return (risk.rule, risk.fix) if risk.severity is Severity.NOTICE and not full else risk
+
+    pairs = ((risk, verdict) for verdict in verdicts for risk in verdict.risks)
+    groups = {}
+    for group in group_by(pairs, lambda pair: key(pair[0])).values():
+        problems = list(dict.fromkeys(risk.problem for risk, _ in group))
+        shown = problems[:_MAX_NOTICES_SHOWN]
+        if omitted := problems[_MAX_NOTICES_SHOWN:]:
+            shown.append(f"the full report has {pluralize(len(omitted), 'similar notice')}")
+        groups[replace(group[0][0], problem="; ".join(shown))] = [verdict for _, verdict in group]
     return dict(sorted(groups.items(), key=lambda item: item[0].severity, reverse=True))
 
 

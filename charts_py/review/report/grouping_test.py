@@ -138,3 +138,22 @@ def test_single_reworded_description_is_shown():
     assert "second" in terminal(
         Report(verdicts=verdicts([alerts("first", count=1)], [alerts("second", count=1)]))
     )
+
+
+@pytest.mark.parametrize("render", [terminal, markdown])
+def test_notices_with_one_fix_are_merged_unless_the_report_is_full(render):
+    workloads = [workload(f"web-{n}", f"containers: [{{name: web, image: 'shop/{n}:1'}}]") for n in range(11)]
+    staging = {"staging/one/app": [config_map("other")]}
+    report = Report(verdicts=verdicts(staging, {**staging, "production/one/app": workloads}))
+
+    assert render(report).count("image-not-promoted") == 1
+    assert "8 similar notices" in render(report)
+    assert render(report, full=True).count("image-not-promoted") == 11
+
+
+@pytest.mark.parametrize("render", [terminal, markdown])
+def test_few_built_in_objects_are_named(render):
+    text = render(Report(verdicts=verdicts({}, {f"{REGION}/core": [config_map("a"), config_map("b")]})))
+    assert "2 built-in objects" in text
+    assert "ConfigMap shop/a" in text
+    assert "ConfigMap shop/b" in text
