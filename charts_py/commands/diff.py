@@ -80,7 +80,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--synth-check",
         choices=("success", "failure"),
         help="the outcome of novacron synth --check, if CI has already run it. A failure is a danger. "
-        "Without this option, a fleet's app counts as not evaluated",
+        "Without this option, a fleet's app counts as not evaluated if a file has changed since synth ran",
     )
     parser.add_argument("--root", **ROOT_OPTION)
 

@@ -177,7 +177,9 @@ def _check_freshness(
     if synth_check is not None:
         return Report()
     if paths and (path_checks.is_symlink(root / APP) or path_checks.exists(root / APP)):
-        return Report(not_evaluated=[_APP_NOT_RUN])
+        from charts_py.synth.app_record import is_unchanged_since_app_run
+
+        return Report(not_evaluated=[] if is_unchanged_since_app_run(root) else [_APP_NOT_RUN])
     return Report(risks=_outdated_risks(root, paths, regenerated=regenerated))
 
 

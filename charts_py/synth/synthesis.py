@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import replace
@@ -31,6 +32,7 @@ from charts_py.output.write_plan import Difference, WritePlan
 from charts_py.output.writer import apply_plans, find_output_dirs, plan_all_writes
 from charts_py.resources.versions import unsupported_charts
 from charts_py.synth.app_error import AppError
+from charts_py.synth.app_record import record_app_run
 from charts_py.synth.cache import (
     record_up_to_date,
     record_warning_history,
@@ -68,6 +70,8 @@ def run_pipeline(
     helm_reviewer: HelmReviewer | None,
 ) -> SynthResult:
     """Run all steps. The caller holds the repository's lock, and may have started cdk8s."""
+    # A watch session keeps modules from earlier runs, so only a single run can vouch for every file.
+    started_ns = time.time_ns() if session is None else None
     # First, because the fleet files might use keys that only the newer version knows.
     generator_version.refuse_downgrade(request.root)
     create_editor_schema(request.root)
@@ -120,6 +124,8 @@ def run_pipeline(
     if not outcome.blocked:
         if _write_tree(request, progress, tree, outcome, reviewer):
             record_up_to_date(request.root)
+            if started_ns and not warnings.skipped_steps and path_checks.is_file(request.root / APP):
+                record_app_run(request.root, started_ns)
         if helm_reviewer and tree.helm_calls:
             waivers = [waiver for environment in environments for waiver in environment.waivers]
             warnings.fleet = helm_reviewer(request.root, tree.helm_calls, waivers)

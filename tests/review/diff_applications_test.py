@@ -169,6 +169,16 @@ def test_fleet_with_an_app_passes_only_after_a_successful_check(fleet):
     assert not fleet.report("--synth-check", "success", code=0)["not_evaluated"]
 
 
+def test_app_is_evaluated_from_a_run_of_synth_until_the_next_edit(fleet):
+    app = "from charts_py import RegionApp\n\ndef build(region):\n    return RegionApp(region)\n"
+    fleet.write({"fleet/app/main.py": app})
+    novacron_output(fleet, "synth")
+    assert not fleet.report(code=0)["not_evaluated"]
+
+    fleet.write({"fleet/app/main.py": f"{app}# edited\n"})
+    assert fleet.report(code=1)["not_evaluated"][0]["file"] == "fleet/app/main.py"
+
+
 def test_fleet_edit_without_synth_fails_the_check(fleet):
     fleet.write({"fleet/manifests/lab/payments/objects.yaml": [LEDGER, manifest("ConfigMap", "new")]})
     assert risks(fleet.report(code=1)) == {"danger manifests-outdated"}
