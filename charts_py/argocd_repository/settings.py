@@ -9,13 +9,15 @@ from fnmatch import fnmatchcase
 from typing import Final
 
 from charts_py.argocd_repository.step1_git_tree.snapshot import ancestors
-from charts_py.contract.argocd.application import IN_CLUSTER
+from charts_py.contract.argocd.application import IN_CLUSTER, IN_CLUSTER_SERVER
 from charts_py.contract.repository import REVIEW_SETTINGS
 from charts_py.contract.schema.json_schema import json_schema
 from charts_py.contract.schema.load import load
 from charts_py.contract.schema.setting import setting
 from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.text_encoding import decode
+from charts_py.contract.third_party import DEFAULT_KUBERNETES, KUBERNETES_VERSIONS
+from charts_py.contract.version_order import version_numbers
 from charts_py.fleet.problem import FleetError, file_problem
 from charts_py.fleet.schema_problems import find_schema_problems
 from charts_py.fleet.yaml_reader import read_yaml
@@ -63,6 +65,13 @@ class Settings:
     plugins: tuple[PluginSettings, ...] = setting("Plugins that only wrap kustomize or Helm.", default=())
     waivers: tuple[Waiver, ...] = setting("Risks and findings that are accepted.", default=())
 
+    def kubernetes_of(self, cluster: str) -> str:
+        """Return a cluster's version, if it is listed. Reports call Argo CD's own cluster `in-cluster`."""
+        for listed in self.clusters:
+            if listed.name == cluster or (cluster, listed.server) == (IN_CLUSTER, IN_CLUSTER_SERVER):
+                return listed.kubernetes
+        return ""
+
     def excludes(self, path: str) -> bool:
         patterns = [pattern.removeprefix("./").strip("/") for pattern in self.exclude]
         return any(fnmatchcase(name, pattern) for pattern in patterns for name in (path, *ancestors(path)))
@@ -101,6 +110,13 @@ def parse_settings(content: bytes | None) -> Settings:
                 message = f"{value} is a placeholder; list every cluster that argocd cluster list prints"
                 raise FleetError([file_problem(FILE, message, path=("clusters", position, key))])
     return settings
+
+
+def schema_version(kubernetes: str) -> str:
+    """Return the minor version with schemas that is nearest to a cluster's version, such as `v1.34.2`."""
+    wanted = version_numbers(kubernetes)[:2] or version_numbers(DEFAULT_KUBERNETES)
+    known = sorted(KUBERNETES_VERSIONS, key=version_numbers)
+    return next((each for each in known if version_numbers(each) >= wanted), known[-1])
 
 
 def parse_base_settings(content: bytes | None) -> Settings:

@@ -1,7 +1,8 @@
 import pytest
 
-from charts_py.argocd_repository.settings import parse_settings, settings_for_change
+from charts_py.argocd_repository.settings import parse_settings, schema_version, settings_for_change
 from charts_py.argocd_repository.step6_accounting import suggestions
+from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.fleet.problem import FleetError
 
 PLUGIN = b"plugins: [{name: builder, renderer: helm}]"
@@ -27,3 +28,11 @@ def test_printed_cluster_is_refused_until_both_placeholders_are_replaced(filled,
     with pytest.raises(FleetError, match=f"{remaining} is a placeholder"):
         parse_settings(text.encode())
     assert parse_settings(text.replace(remaining, "eu").encode()).clusters
+
+
+@pytest.mark.parametrize(
+    ("written", "expected"),
+    [("v1.34.2-eks", "1.34"), ("1.29", KUBERNETES_VERSIONS[0]), ("1.99", KUBERNETES_VERSIONS[-1])],
+)
+def test_cluster_gets_the_nearest_schemas(written, expected):
+    assert schema_version(written) == expected

@@ -363,3 +363,13 @@ def test_rewording_every_message_changes_no_severity_and_no_exit_code(repository
     actual, reworded_text = outcome()
     assert reworded_text != original_text or not expected[-1]
     assert actual == expected
+
+
+@pytest.mark.parametrize(
+    ("server", "shown"), [("https://eu.example.com", "eu"), ("https://kubernetes.default.svc", "in-cluster")]
+)
+def test_cluster_without_schemas_for_its_version_gets_a_note(repository, server, shown):
+    cluster = {"name": "eu", "server": server, "kubernetes": "1.29"}
+    repository.write({".novacron-review.yaml": {"clusters": [cluster]}})
+    report = compare(repository, [web()], [web(HTTP)])
+    assert any(f"{shown} (1.33 instead of 1.29)" in note for note in report["notes"])

@@ -7,12 +7,10 @@ from collections.abc import Collection, Sequence
 from functools import cache, partial
 
 from charts_py.argocd_repository.revision import RepositoryRevision
+from charts_py.argocd_repository.settings import schema_version
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.finding import Finding
-from charts_py.contract.region import Region
-from charts_py.contract.schema.patterns import KUBERNETES
-from charts_py.contract.schema.setting import matches
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.resources.argocd.applications import CREATE_NAMESPACE
 from charts_py.review.breakage.context import ValidationContext
@@ -35,11 +33,6 @@ def validation_context(
         names = str(finding.object), paths.get(finding.object, "")
         return find_waiver(settings.waivers, finding.rule, *names, today=utc_today()) is not None
 
-    version = Region.kubernetes
-    for listed in settings.clusters:
-        if listed.name == cluster and listed.kubernetes and matches(KUBERNETES, listed.kubernetes):
-            version = listed.kubernetes
-
     unsynced = set()
     if revision.applications:
         unsynced = {placed.identity for placed in objects if not (placed.application or placed.generated)}
@@ -52,7 +45,7 @@ def validation_context(
     namespaces = sorted(_existing_namespaces(placement, cluster))
     return ValidationContext(
         external=[ExternalObject.create("Namespace", name, "Argo CD", needed=False) for name in namespaces],
-        schema_version=version,
+        schema_version=schema_version(settings.kubernetes_of(cluster)),
         is_accepted=is_accepted,
         unread_namespaces=unread_namespaces,
         encrypted_namespaces=encrypted_namespaces,

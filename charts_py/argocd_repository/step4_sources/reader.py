@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import cache
 from typing import Any, Final
 
-from charts_py.argocd_repository.settings import RootChart
+from charts_py.argocd_repository.settings import RootChart, schema_version
 from charts_py.argocd_repository.step1_git_tree.contents import Contents
 from charts_py.argocd_repository.step1_git_tree.manifest_files import (
     ObjectDocument,
@@ -21,9 +21,6 @@ from charts_py.argocd_repository.step4_sources import plain_directories
 from charts_py.argocd_repository.step4_sources.targets import Output, Run, SourceObject, Target
 from charts_py.contract.accessors import text
 from charts_py.contract.argocd.application import IN_CLUSTER, IN_CLUSTER_SERVER
-from charts_py.contract.region import Region
-from charts_py.contract.schema.patterns import KUBERNETES
-from charts_py.contract.schema.setting import matches
 from charts_py.fleet.manifest_file import SUFFIXES
 from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
 from charts_py.renderers.objects import Rendering
@@ -213,7 +210,7 @@ def with_built_in_apis(request: Request) -> Request:
 @cache
 def _built_in_apis(kubernetes: str) -> list[str]:
     """Return the APIs that Argo CD would discover. Without them, charts fall back to removed versions."""
-    return kind_apis(kubernetes if matches(KUBERNETES, kubernetes) else Region.kubernetes)
+    return kind_apis(schema_version(kubernetes))
 
 
 def _normalize(rendering: Rendering) -> Output:

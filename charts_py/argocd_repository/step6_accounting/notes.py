@@ -19,6 +19,7 @@ from charts_py.argocd_repository.step5_objects.selection import Selection
 from charts_py.argocd_repository.step6_accounting.file_states import IN_SETTINGS, SAME_OUTPUT
 from charts_py.contract.accessors import text
 from charts_py.contract.program.wording import join_truncated
+from charts_py.contract.version_order import version_numbers
 from charts_py.fleet.manifest_file import SUFFIXES
 from charts_py.review.model import ChangedFile
 
@@ -51,6 +52,7 @@ def change_notes(
     definitions = {target.application.definition for target in affected if target.application}
     listings = [
         _pinned_applications(after, changed),
+        _substitute_schemas(after, changed),
         _placeholder_sets(affected),
         _random_fields(after, affected),
         _root_charts(after, affected),
@@ -114,6 +116,16 @@ def _pinned_applications(revision: RepositoryRevision, changed: Sequence[PlacedM
             if target_revision not in MAIN_BRANCHES and not has_placeholder(target_revision):
                 names.add(f"{application.name} ({target_revision})")
     return _Listing("The change is assumed to reach the targetRevision of these Applications", names)
+
+
+def _substitute_schemas(revision: RepositoryRevision, changed: Sequence[PlacedManifest]) -> _Listing:
+    names = set()
+    for cluster in {placed.cluster for placed in changed}:
+        listed = revision.contents.settings.kubernetes_of(cluster)
+        used = settings.schema_version(listed)
+        if listed and version_numbers(listed)[:2] != version_numbers(used):
+            names.add(f"{cluster} ({used} instead of {listed})")
+    return _Listing("These clusters are validated with the schemas of another Kubernetes version", names)
 
 
 def _placeholder_sets(targets: Iterable[Target]) -> _Listing:
