@@ -189,6 +189,12 @@ def test_values_file_of_a_release_is_checked(tmp_path):
     assert "live.yaml: the chart does not read logLevl" in novacron_output(fleet, "synth", "--check")
 
 
+def test_release_that_the_check_cannot_render_gets_a_warning(tmp_path):
+    fleet = fleet_with_chart(tmp_path, values={"logLevl": "debug"}, helm_flags=["--set", "logLevel=info"])
+    output = " ".join(novacron_output(fleet, "synth", "--check", "--all-warnings").split())
+    assert "shop/web: its values were not checked (the check does not support --set)" in output
+
+
 def test_unread_value_is_reported_until_it_is_waived(tmp_path):
     fleet = fleet_with_chart(tmp_path)
     arguments = {"chart": str(tmp_path / "charts/web"), "values": {"logLevl": "debug"}}

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
@@ -16,6 +15,7 @@ from typing import Final
 from charts_py.charts.manifests import HelmCall
 from charts_py.contract.finding import Finding, synth_warning
 from charts_py.contract.repository import APP
+from charts_py.contract.risks import RiskRule
 from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.inputs.git import find_git_root
@@ -24,7 +24,7 @@ from charts_py.renderers.errors import NotRenderedError
 from charts_py.renderers.repository import Repository
 from charts_py.renderers.source import Request
 from charts_py.renderers.tree import working_tree
-from charts_py.review.unused_inputs.check import find_unused_inputs
+from charts_py.review.unused_inputs.check import UnusedInput, find_unused_inputs
 from charts_py.review.unused_inputs.model import SourceChange, SourceVersion
 from charts_py.validation.schemas.served_apis import ADD_ON_PROJECTS, kind_apis
 
@@ -35,17 +35,25 @@ def helm_warnings(root: Path, calls: Sequence[HelmCall], waivers: Sequence[Waive
     git_root = (find_git_root(root) or root).resolve()
     tree = working_tree(git_root)
     with Repository(git_root, tree, cache=Cache(fetch=True), masks_random_values=True) as repository:
-        changes = []
-        for call in filter(_can_check, calls):
-            # The app has rendered the chart, so a failure here is a limit of this check.
-            with suppress(NotRenderedError):
+        changes, unchecked = [], []
+        for call in calls:
+            if not (call.values or _value_files(call)):
+                continue
+            name = f"cdk8s.Helm {call.construct}"
+            try:
+                _check_flags(call)
                 source = SourceVersion(repository, _request(call, root, git_root))
-                changes.append(_as_new_source(source, f"cdk8s.Helm {call.construct}"))
+                changes.append(_as_new_source(source, name))
+            except NotRenderedError as error:
+                # The app has rendered the chart, so this is a limit of the check.
+                problem = f"its values were not checked ({error.reason.rstrip('.')})"
+                risk = Finding(RiskRule.VALUE_UNUSED, problem, "check them yourself, and waive this warning")
+                unchecked.append(UnusedInput(name, risk))
         unused = find_unused_inputs(changes)
 
-    releases = {change.file for change in changes}
+    releases = {each.file for each in changes} | {each.file for each in unchecked}
     warnings = []
-    for file, risk in unused.confirmed:
+    for file, risk in (*unused.confirmed, *unchecked):
         if find_waiver(waivers, risk.rule, file, today=utc_today()):
             continue
         # A waiver names the release, or the path of a values file from the Git root.
@@ -55,9 +63,10 @@ def helm_warnings(root: Path, calls: Sequence[HelmCall], waivers: Sequence[Waive
     return [*warnings, *map(synth_warning, unused.notes)]
 
 
-def _can_check(call: HelmCall) -> bool:
-    has_values = bool(call.values or _value_files(call))
-    return has_values and not any(flag.startswith(_UNSUPPORTED_FLAGS) for flag in call.flags)
+def _check_flags(call: HelmCall) -> None:
+    for flag in _UNSUPPORTED_FLAGS:
+        if any(each.startswith(flag) for each in call.flags):
+            raise NotRenderedError(f"the check does not support {flag}", "")
 
 
 def _as_new_source(new: SourceVersion, name: str) -> SourceChange:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
@@ -46,16 +45,17 @@ class UnusedInputs:
     def notes(self) -> list[str]:
         if not self.unchecked:
             return []
+        left = pluralize(self.unchecked, "candidate")
         return [
-            f"The search for unused Helm values and patches stopped after {MAX_CONFIRMATIONS} checks, "
-            f"with {pluralize(self.unchecked, 'candidate')} left."
+            f"The search for unused Helm values and patches ended with {left} left. It skips those that it "
+            f"cannot render, and stops after {MAX_CONFIRMATIONS} checks."
         ]
 
 
 def find_unused_inputs(changes: Sequence[SourceChange]) -> UnusedInputs:
     result = UnusedInputs()
     remaining = MAX_CONFIRMATIONS
-    for suspects in _suspects_by_input(changes):
+    for suspects in _suspects_by_input(changes, result):
         for suspect in suspects:
             if suspect.confirm is None:
                 continue
@@ -63,29 +63,28 @@ def find_unused_inputs(changes: Sequence[SourceChange]) -> UnusedInputs:
                 result.unchecked += 1
                 break
             remaining -= 1
-            if not _holds(suspect.confirm):
+            try:
+                if not suspect.confirm():
+                    break
+            except NotRenderedError:
+                result.unchecked += 1
                 break
         else:
             result.confirmed.append(UnusedInput(suspects[0].file, suspects[0].risk))
     return result
 
 
-def _holds(confirm: Callable[[], bool]) -> bool:
-    try:
-        return confirm()
-    except NotRenderedError:
-        return False
-
-
-def _suspects_by_input(changes: Sequence[SourceChange]) -> Iterator[list[Suspect]]:
+def _suspects_by_input(changes: Sequence[SourceChange], result: UnusedInputs) -> Iterator[list[Suspect]]:
     """Yield the suspects that must all be confirmed. An input of a shared file needs only one user."""
     values = UnreadValues()
     groups: dict[tuple[str, str], dict[SourceChange, Suspect]] = {}
     for change in changes:
         for find in (missing_values_files, unmatched_patches, repeated_in_output, values.suspects):
-            with suppress(NotRenderedError):  # The diff reports such a source as not evaluated.
+            try:
                 for suspect in find(change):
                     groups.setdefault((suspect.file, suspect.subject), {})[change] = suspect
+            except NotRenderedError:
+                result.unchecked += 1
 
     for (file, _), group in groups.items():
         suspects = list(group.values())
