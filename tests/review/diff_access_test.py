@@ -34,6 +34,12 @@ patches:
   Deployment/novacron-api:
     spec: {template: {spec: {containers: [{name: api, env: [{name: NOVACRON_SIGN_ON, $patch: delete}]}]}}}
 """
+COMPUTED_REGISTRIES = """
+imagePolicy: {registries: [r.example.com/team]}
+patches:
+  ValidatingAdmissionPolicy/novacron-images:
+    spec: {variables: [{name: registries, expression: "['r.example.com/team'] + ['docker.io']"}]}
+"""
 
 
 class Edit(NamedTuple):
@@ -75,6 +81,7 @@ WEAKENING = {
     "more registries": Edit(
         f"{WIDER} ValidatingAdmissionPolicy", POLICY, POLICY.replace("/team", ""), PINNED
     ),
+    "computed registries": Edit(f"{WIDER} ValidatingAdmissionPolicy", POLICY, COMPUTED_REGISTRIES, PINNED),
     "kubeApiCIDRs removed": Edit(f"{OFF} NovaCronRegion", KUBE_API),
     "wider kubeApiCIDRs": Edit(f"{WIDER} NovaCronRegion", KUBE_API, KUBE_API.replace("/16", "/8")),
     "apiCIDRs in halves": Edit(f"{OFF} NovaCronRegion", new="network: {apiCIDRs: [0.0.0.0/1, 128.0.0.0/1]}"),

@@ -254,16 +254,26 @@ def image_policy_widened(review: ObjectReview) -> Iterator[Finding]:
     if not review.updated or review.object.name != names.IMAGE_POLICY:
         return
 
-    allowed = tuple(f"{registry}/" for registry in _registries(review.old))
-    added = {registry for registry in _registries(review.new) if not f"{registry}/".startswith(allowed)}
+    old, new = _registries_expression(review.old), _registries_expression(review.new)
+    if old != new and not isinstance(_parse_json(new), list):
+        yield Finding(
+            RiskRule.ACCESS_CONTROL_WEAKENED,
+            "the allowed registries were not evaluated, because their expression is not a plain list",
+            "check that the expression allows only registries that you trust",
+            severity=Severity.WARNING,
+        )
+        return
+
+    allowed = tuple(f"{registry}/" for registry in string_set(_parse_json(old)))
+    added = {registry for registry in string_set(_parse_json(new)) if not f"{registry}/".startswith(allowed)}
     yield from _widened("pods may run images from more registries", added)
 
 
-def _registries(policy: Manifest | None) -> set[str]:
+def _registries_expression(policy: Manifest | None) -> str:
     for variable in mappings(policy, "spec", "variables"):
         if variable.get("name") == "registries":
-            return string_set(_parse_json(text(variable, "expression")))
-    return set()
+            return text(variable, "expression")
+    return ""
 
 
 def _updates_workload(review: ObjectReview, name: str) -> bool:
