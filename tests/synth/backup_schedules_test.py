@@ -59,7 +59,7 @@ def test_schedules_on_the_hour_get_their_own_minutes_and_retention(tmp_path):
             "schedule: '0 */6 * * *'",
             "6h0m apart, but NovaCronBackupLate expects a backup within 2h",
         ),
-        ("cross-region", "schedule: '@weekly'", "set backup.schedules.crossRegion.schedule"),
+        ("cross-region", "schedule: '@every 168h'", "set backup.schedules.crossRegion.schedule"),
         ("daily-full", "schedule: '5 24 * * *'", "Velero cannot run this schedule"),
         ("hourly", "paused: true", "the schedule is paused"),
     ],
@@ -80,6 +80,10 @@ def test_retention_that_ends_before_the_next_backup_is_an_error_at_its_setting(t
     assert "backup-retention-too-short" in output
     assert "fleet/lab.yaml:10" in output
     assert "backup.schedules.daily.retentionDays to at least 8" in output
+
+
+def test_patched_retention_in_days_is_an_error(tmp_path):
+    assert "the retention cannot be read" in synth(tmp_path, patch="template: {ttl: 30d}", code=1)
 
 
 @pytest.mark.parametrize("schedule", ["0 24 * * *", "0 */24 * * *", "0 2 1 * *", "hourly"])

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Set
 from fnmatch import fnmatchcase
+from itertools import product
 from typing import Any, Final
 
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import mapping, mappings, string_map, text, texts, walk
+from charts_py.contract.cron import parse_cron
 from charts_py.contract.finding import Finding
 from charts_py.contract.labels import APP, NO_BACKUP
 from charts_py.contract.manifest import ObjectId
@@ -152,30 +155,12 @@ def backup_minutes_collide(view: ClusterView) -> Iterator[Finding]:
 
 
 def start_times(schedule: str) -> frozenset[tuple[int, int]]:
-    """Return the (hour, minute) start times of a five-field cron schedule, or none for any other format."""
-    fields = schedule.split()
-    if len(fields) != 5:
+    """Return the (hour, minute) start times in UTC. An interval or a local time has no fixed ones."""
+    try:
+        cron = parse_cron(re.sub(r"^(CRON_)?TZ=(Etc/)?UTC\s+", "", schedule))
+    except ValueError:
         return frozenset()
-    minutes, hours = _parse_cron_field(fields[0], 60), _parse_cron_field(fields[1], 24)
-    return frozenset((hour, minute) for hour in hours for minute in minutes)
-
-
-def _parse_cron_field(field: str, size: int) -> set[int]:
-    values: set[int] = set()
-    for part in field.split(","):
-        span, _, step = part.partition("/")
-        low, _, high = span.partition("-")
-        if span == "*":
-            first, last = 0, size - 1
-        elif low.isdecimal() and (high.isdecimal() or not high):
-            first = int(low)
-            last = int(high) if high else (size - 1 if step else first)
-        else:
-            return set()
-        if step and (not step.isdecimal() or int(step) == 0):
-            return set()
-        values.update(range(first, min(last, size - 1) + 1, int(step or 1)))
-    return values
+    return frozenset(product(cron.hours, cron.minutes))
 
 
 def _hooks(view: ClusterView) -> Iterator[tuple[ObjectId, str, Mapping[str, Any], list[str] | None]]:

@@ -42,6 +42,13 @@ def backup_alert_mismatch(view: ClusterView) -> Iterator[Finding]:
 
     thresholds = _alert_thresholds(view)
     for identity, manifest in _schedules(view):
+        try:
+            gap = longest_gap(text(manifest, "spec", "schedule"))
+        except ValueError as error:
+            fix = f"remove the patch, and set {_SETTINGS[identity.name]}.schedule"
+            yield violation(identity, "spec.schedule", f"Velero cannot run this schedule ({error})", fix)
+            continue
+
         threshold = thresholds.get(identity.name)
         if threshold is None:
             continue
@@ -53,14 +60,6 @@ def backup_alert_mismatch(view: ClusterView) -> Iterator[Finding]:
         is_recovering = text(manifest, "metadata", "annotations", labels.RECOVERING) == "true"
         if value_at(manifest, "spec", "paused") is True and not is_recovering:
             yield violation(identity, "spec.paused", f"the schedule is paused, {conflict}")
-
-        try:
-            gap = longest_gap(text(manifest, "spec", "schedule"))
-        except ValueError as error:
-            yield violation(
-                identity, "spec.schedule", f"Velero cannot run this schedule ({error}), {conflict}"
-            )
-            continue
         if gap > threshold:
             yield violation(identity, "spec.schedule", f"backups are up to {_format(gap)} apart, {conflict}")
 
@@ -69,13 +68,17 @@ def backup_alert_mismatch(view: ClusterView) -> Iterator[Finding]:
 def backup_retention_too_short(view: ClusterView) -> Iterator[Finding]:
     """Each of NovaCron's backup schedules retains a backup for longer than the wait for the next one."""
     for identity, manifest in _schedules(view):
+        ttl = text(manifest, "spec", "template", "ttl")
+        try:
+            retention = timedelta(seconds=0 if ttl in ("", "0") else duration_seconds(ttl, GO_UNITS))
+        except ValueError as error:
+            fix = f"remove the patch, and set {_SETTINGS[identity.name]}.retentionDays"
+            yield violation(identity, "spec.template.ttl", f"the retention cannot be read ({error})", fix)
+            continue
         try:
             gap = longest_gap(text(manifest, "spec", "schedule"))
-            retention = timedelta(
-                seconds=duration_seconds(text(manifest, "spec", "template", "ttl"), GO_UNITS)
-            )
         except ValueError:
-            continue
+            continue  # `backup-alert-mismatch` reports the schedule.
         # Velero replaces a retention of zero with its own default.
         if retention and retention <= gap:
             problem = (
