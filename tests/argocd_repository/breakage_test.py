@@ -66,6 +66,25 @@ def compare(repository, before, after, **options):
     return repository.diff(files, {"out/shop/all.yaml": after})
 
 
+def worker(app, term="podAffinity"):
+    selector = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": app}}}
+    result = web(name="worker")
+    result["spec"]["selector"]["matchLabels"] = result["spec"]["template"]["metadata"]["labels"] = {"a": "b"}
+    affinity = {term: {"requiredDuringSchedulingIgnoredDuringExecution": [selector]}}
+    result["spec"]["template"]["spec"]["affinity"] = affinity
+    return result
+
+
+def store(*namespaces):
+    spec = {"conditions": [{"namespaces": list(namespaces)}], "provider": {"fake": {"data": []}}}
+    return manifest("ClusterSecretStore.external-secrets.io", "vault", {"spec": spec}, namespace="")
+
+
+STORED = manifest(
+    "ExternalSecret.external-secrets.io",
+    "api",
+    "spec: {secretStoreRef: {kind: ClusterSecretStore, name: vault}, dataFrom: [extract: {key: api}]}",
+)
 READER = web(READS_SECRET)
 CERTIFICATE = manifest("Certificate.cert-manager.io", "api", "spec: {secretName: api}")
 MERGED = manifest(
@@ -137,6 +156,30 @@ CASES = {
         "danger reference-broken Deployment",
     ),
     "undeclared-port-number": ([web()], [web(), service(port=8080)], None),
+    "other-port-is-declared": (
+        [web(HTTP)],
+        [web(HTTP), service(port=8080)],
+        "warning finding-introduced Service",
+    ),
+    "affinity-stops-matching": (
+        [web(), worker("web")],
+        [web(), worker("wbe")],
+        "danger reference-broken Deployment",
+    ),
+    "affinity-never-matched": ([web()], [web(), worker("wbe")], "warning finding-introduced Deployment"),
+    "affinity-without-other-pods": ([SECRET], [SECRET, worker("wbe")], None),
+    "anti-affinity-stops-matching": (
+        [web(), worker("web", "podAntiAffinity")],
+        [web(), worker("wbe", "podAntiAffinity")],
+        None,
+    ),
+    "store-admits-the-namespace": ([store("shop")], [store("shop"), STORED], None),
+    "store-never-admitted": ([store("a")], [store("a"), STORED], "warning finding-introduced ExternalSecret"),
+    "store-stops-admitting": (
+        [store("a", "shop"), STORED],
+        [store("a"), STORED],
+        "danger reference-broken ClusterSecretStore",
+    ),
     "unserved-version": (
         [crd(), WIDGET],
         [widgets(name="v2"), WIDGET],
@@ -324,16 +367,13 @@ def test_deleted_application_is_a_danger_only_if_it_can_have_data(repository, co
     assert ("danger data-deleted Application" in risks(report, ["data-deleted"])) is is_danger
 
 
-def test_validate_accepts_an_undeclared_port_number(repository):
-    assert not repository.validate(
-        {
-            "out/all.yaml": [
-                web(namespace="shop"),
-                service(port=8080),
-                manifest("Namespace", "shop", namespace=""),
-            ]
-        }
-    )["findings"]
+@pytest.mark.parametrize(("container", "expected"), [("{}", []), (HTTP, ["service-target-port-missing"])])
+def test_validate_reports_a_port_number_only_if_others_are_declared(repository, container, expected):
+    namespace = manifest("Namespace", "shop", namespace="")
+    report = repository.validate(
+        {"out/all.yaml": [web(container, namespace="shop"), service(port=8080), namespace]}
+    )
+    assert [finding["rule"] for finding in report["findings"]] == expected
 
 
 OTHER_SCRIPT = {code: code + 0xFEE0 for code in range(0x21, 0x7F)}

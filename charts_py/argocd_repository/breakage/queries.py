@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from charts_py.contract.accessors import text
+from charts_py.contract.accessors import entries, string_map, text, texts
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.workload_kinds import AUTOSCALER_KINDS
@@ -16,6 +16,8 @@ from charts_py.review.breakage.triggers import can_change_references
 from charts_py.review.model import APPLICATIONS, CRD, PROJECT, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.rules.connections import can_affect_connections
+from charts_py.validation.checks.pods import pod_template
+from charts_py.validation.checks.rules.workloads import REQUIRED_AFFINITY
 from charts_py.validation.checks.secret_producers import secret_producers
 
 _CLUSTER_WIDE_POLICIES: Final = (
@@ -122,6 +124,13 @@ def _providers(review: ObjectReview) -> Iterator[SourceQuery]:
             yield SourceQuery(namespace=target.namespace)
         else:
             yield SourceQuery(words=(target.kind, target.name))
+
+    pod = pod_template(review.object, review.new or {})
+    for _, term in entries(pod.spec if pod else {}, REQUIRED_AFFINITY):
+        if term.get("namespaces") or "namespaceSelector" in term:
+            yield from (SourceQuery(namespace=name) for name in texts(term, "namespaces"))
+            if values := string_map(term, "labelSelector", "matchLabels").values():
+                yield SourceQuery(words=tuple(values))
 
 
 def _policies(review: ObjectReview) -> Iterator[SourceQuery]:

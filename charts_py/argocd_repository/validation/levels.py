@@ -12,7 +12,7 @@ from typing import Final
 from charts_py.argocd_repository.step5_objects.placement import PlacedManifest
 from charts_py.contract.finding import Finding
 from charts_py.contract.settings.checks import Level
-from charts_py.validation.checks.refusals import is_about_port_number, is_refusal
+from charts_py.validation.checks.refusals import has_no_candidates, is_refusal
 from charts_py.validation.checks.rules import credentials
 
 _MIN_SEARCHED_LENGTH: Final = 6
@@ -23,7 +23,7 @@ def level_of(finding: Finding, placed: PlacedManifest, source_files: Iterable[by
     """Return the severity. `source_files` are the files that the object is rendered from."""
     if finding.rule == credentials.secret_in_plain_text.id:
         return secret_level(finding.field, placed, source_files)
-    if finding.rule == "service-target-port-missing" and is_about_port_number(finding):
+    if finding.rule == "service-target-port-missing" and has_no_candidates(finding):
         return "ignore"
     return "error" if is_refusal(finding, client_side_apply=placed.is_applied_client_side) else "warning"
 

@@ -34,9 +34,7 @@ _OTHER_FAULTS: Final = frozenset(
         "annotation-issuer-missing",
     }
 )
-_USUALLY_HARMLESS: Final = frozenset(
-    {"affinity-selects-nothing", "stateful-set-service-missing", "backup-namespace-missing"}
-)
+_USUALLY_HARMLESS: Final = frozenset({"stateful-set-service-missing", "backup-namespace-missing"})
 
 
 def _finds_faults(rule: Rule) -> bool:

@@ -17,7 +17,13 @@ from charts_py.review.breakage.culprits import CulpritFinder
 from charts_py.review.breakage.findings import Fault, ValidatedChange, crds_by_kind, named_references
 from charts_py.review.breakage.substitutions import depends_on_substitution, has_substitution
 from charts_py.review.model import ObjectReview
-from charts_py.validation.checks.refusals import REFUSAL_RULES, is_about_port_number, is_refusal
+from charts_py.validation.checks.refusals import (
+    REFUSAL_RULES,
+    has_no_candidates,
+    is_about_port_number,
+    is_refusal,
+)
+from charts_py.validation.checks.rules.workloads import REQUIRED_AFFINITY, affinity_selects_nothing
 from charts_py.validation.schemas.check import RULE, RULE_MISSING
 
 _CONFLICTS: Final = ("quota-too-small", "secret-made-twice", "scale-target-shared", "pdb-overlap")
@@ -115,6 +121,8 @@ class _Rater:
     def rate(self, fault: Fault, culprit: ObjectReview) -> Finding | None:
         finding = fault.finding
         if _is_expected(finding, culprit) or self._has_unknown_value(fault):
+            return None
+        if finding.rule == affinity_selects_nothing.id and REQUIRED_AFFINITY not in fault.place.field:
             return None
 
         if finding.rule in _CONFLICTS:
@@ -258,7 +266,7 @@ class _Rater:
         """Rate a reference that never resolved in Git."""
         finding = fault.finding
         target = fault.target
-        if finding.rule in _OFTEN_OUTSIDE_GIT or is_about_port_number(finding):
+        if finding.rule in _OFTEN_OUTSIDE_GIT or has_no_candidates(finding):
             return None
         if target is not None and target in self._missing_before:
             return None  # Other objects already rely on it, so it is managed outside Git.

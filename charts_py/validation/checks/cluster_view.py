@@ -210,6 +210,12 @@ class ClusterView:
             self._namespaces_by_selector[key] = self._select_namespaces(selector)
         return self._namespaces_by_selector[key]
 
+    def may_select_namespace(self, selector: Selector, name: str) -> bool:
+        """Return whether `selector` may match a namespace. Only its manifest shows all of its labels."""
+        if self.get("Namespace", "", name) is None:
+            selector = selectors.restrict_to_key(selector, labels.NAMESPACE_NAME)
+        return selectors.matches(selector, self.namespace_labels.get(name, {labels.NAMESPACE_NAME: name}))
+
     def _select_namespaces(self, selector: Selector) -> list[str]:
         indexes = self._namespace_indexes
         # If the labels of a namespace are unknown, only a requirement on its name can rule it out.

@@ -25,6 +25,7 @@ _CONTAINER_PORT_RULES: Final = (
     *("service-target-port-missing", "probe-port-missing"),
     *("network-policy-port-missing", "mesh-policy-port-missing"),
 )
+_NEED_CANDIDATES: Final = ("affinity-selects-nothing",)
 
 
 def is_refusal(finding: Finding, *, client_side_apply: bool) -> bool:
@@ -45,6 +46,14 @@ def is_refusal(finding: Finding, *, client_side_apply: bool) -> bool:
 def is_about_port_number(finding: Finding) -> bool:
     """Return whether a port is given by its number, which works even if no container declares it."""
     return finding.rule in _CONTAINER_PORT_RULES and finding.missing.isdigit()
+
+
+def has_no_candidates(finding: Finding) -> bool:
+    """Return whether a reference often leads outside Git, and Git defines nothing else that it could mean.
+
+    Many containers declare no ports, for example. If one declares other ports, the number is likely wrong.
+    """
+    return (is_about_port_number(finding) or finding.rule in _NEED_CANDIDATES) and not finding.candidates
 
 
 def _has_droppable_fields(finding: Finding) -> bool:

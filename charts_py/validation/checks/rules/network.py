@@ -53,9 +53,9 @@ def service_target_port_missing(view: ClusterView) -> Iterator[Finding]:
             for pod in lacking:
                 problem = f"{pod.owner} declares no {protocol} port {target}; it declares {pod.port_list()}"
                 fix = "use the name of a declared container port"
-                yield violation(
-                    identity, f"{field}.targetPort", problem, fix, target=pod.owner, missing=target
-                )
+                finding = violation(identity, f"{field}.targetPort", problem, fix, target=pod.owner)
+                declared = tuple(str(port_number) for _, port_number, _ in pod.ports)
+                yield replace(finding, missing=str(target), candidates=declared)
 
 
 @rule("pdb-selects-nothing", RuleSeverity.REFERENCE)

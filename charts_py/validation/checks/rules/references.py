@@ -6,11 +6,12 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from charts_py.contract.accessors import string_map, text
+from charts_py.contract import names
+from charts_py.contract.accessors import mapping, mappings, string_map, text, texts
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
-from charts_py.validation.checks.cluster_view import POD, ClusterView
-from charts_py.validation.checks.rule import Rule, RuleSeverity, rule
+from charts_py.validation.checks.cluster_view import POD, ClusterView, object_id
+from charts_py.validation.checks.rule import Rule, RuleSeverity, rule, violation
 from charts_py.validation.checks.rules.backup import BACKUPS
 from charts_py.validation.checks.rules.mesh import WORKLOAD_SELECTOR_PATHS
 from charts_py.validation.checks.rules.rbac import BINDINGS
@@ -97,6 +98,39 @@ def annotation_issuer_missing(view: ClusterView) -> Iterator[Finding]:
             yield from view.check_reference(owner, field, f"{kind}.{group}", namespace, name)
 
 
+@rule("secret-store-missing", RuleSeverity.REFERENCE)
+def secret_store_missing(view: ClusterView) -> Iterator[Finding]:
+    """Every ExternalSecret names a SecretStore in its namespace, or a ClusterSecretStore that admits it."""
+    for owner, field, reference in view.fields("ExternalSecret.external-secrets.io", "spec.secretStoreRef"):
+        if not text(reference, "name"):
+            continue
+        store = _resolve_target(owner, reference, "SecretStore.external-secrets.io")
+        yield from view.check_reference(owner, field, *store)
+
+        target, namespace = object_id(*store), owner.namespace
+        conditions = mappings(view.get(*store), "spec", "conditions")
+        is_restricted = conditions and namespace and not target.namespace
+        if is_restricted and not any(_admits(view, condition, namespace) for condition in conditions):
+            problem = f"the conditions of {target} do not admit the namespace {namespace}"
+            fix = "use a SecretStore in that namespace, or add the namespace to the conditions"
+            if target.name == names.SECRET_STORE:
+                fix += view.fleet_advice(" with a patch, which lets it read all of NovaCron's secrets")
+            yield violation(owner, field, problem, fix, target=target, missing=namespace)
+
+
+def _admits(view: ClusterView, condition: Mapping[str, Any], namespace: str) -> bool:
+    """Follow `shouldProcessSecret` of the External Secrets Operator, where any one field is enough."""
+    # Imported here, because the schema validator is slow to load.
+    from charts_py.validation.schemas.check import matches_regex
+
+    has_selector = condition.get("namespaceSelector") is not None
+    return (
+        namespace in texts(condition, "namespaces")
+        or (has_selector and view.may_select_namespace(mapping(condition, "namespaceSelector"), namespace))
+        or any(matches_regex(pattern, namespace) for pattern in texts(condition, "namespaceRegexes"))
+    )
+
+
 RULES: Final = (
     # Dependencies of workloads
     _reference_rule(
@@ -156,14 +190,7 @@ RULES: Final = (
         ("Certificate.cert-manager.io", "spec.issuerRef", "Issuer.cert-manager.io"),
     ),
     annotation_issuer_missing,
-    _reference_rule(
-        "secret-store-missing",
-        RuleSeverity.REFERENCE,
-        "Every ExternalSecret names an existing ClusterSecretStore, or an existing SecretStore in its "
-        "namespace.",
-        ("ExternalSecret.external-secrets.io", "spec.secretStoreRef", "SecretStore.external-secrets.io"),
-        name_optional=True,
-    ),
+    secret_store_missing,
     _reference_rule(
         "role-missing",
         RuleSeverity.REFERENCE,

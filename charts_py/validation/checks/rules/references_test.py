@@ -3,7 +3,11 @@ import pytest
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.checks import Checks
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.rules.references import RULES, annotation_issuer_missing
+from charts_py.validation.checks.rules.references import (
+    RULES,
+    annotation_issuer_missing,
+    secret_store_missing,
+)
 
 PCA = "awspca.cert-manager.io"
 
@@ -71,3 +75,35 @@ def test_issuer_of_a_certificate_resolves_by_kind_group_and_namespace(reference,
 
 def test_issuer_annotation_does_not_block_a_fleet_with_strict_checks():
     assert annotation_issuer_missing.level(Checks(style="error")) == "warning"
+
+
+@pytest.mark.parametrize(
+    ("conditions", "namespace_labels", "is_admitted"),
+    [
+        ([], {}, True),
+        ([{}], {}, False),
+        ([{"namespaces": ["novacron"]}], {}, False),
+        ([{"namespaces": ["novacron"]}, {"namespaces": ["shop"]}], {}, True),
+        ([{"namespaces": ["novacron"], "namespaceRegexes": ["ho"]}], {}, True),
+        ([{"namespaceRegexes": ["^ho"]}], {}, False),
+        ([{"namespaceSelector": {}}], {}, True),
+        ([{"namespaceSelector": {"matchLabels": {"team": "a"}}}], {"team": "a"}, True),
+        ([{"namespaceSelector": {"matchLabels": {"team": "a"}}}], {"team": "b"}, False),
+        ([{"namespaceSelector": {"matchLabels": {"team": "a"}}}], None, True),
+        ([{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "blog"}}}], None, False),
+    ],
+)
+def test_store_admits_a_namespace_that_any_condition_may_match(conditions, namespace_labels, is_admitted):
+    store = manifest("external-secrets.io", "ClusterSecretStore", name="vault")
+    store["spec"] = {"conditions": conditions}
+    secret = manifest("external-secrets.io", "ExternalSecret", name="api", namespace="shop")
+    secret["spec"] = {"secretStoreRef": {"kind": "ClusterSecretStore", "name": "vault"}}
+    objects = [store, secret]
+    if namespace_labels is not None:
+        objects.append(
+            {**manifest("", "Namespace", name="shop", labels=namespace_labels), "apiVersion": "v1"}
+        )
+
+    findings = secret_store_missing.check(ClusterView([(ObjectId.of(each), each) for each in objects]))
+
+    assert [finding.missing for finding in findings] == ([] if is_admitted else ["shop"])

@@ -80,20 +80,32 @@ def affinity_selects_nothing(view: ClusterView) -> Iterator[Finding]:
     for pod in view.pods:
         for field, term in walk(pod.spec, AFFINITIES, pod.spec_field):
             selector = mapping(term, "labelSelector")
-            if value_at(term, "namespaceSelector") is not None:
-                namespaces = view.namespaces_matching(mapping(term, "namespaceSelector"))
-            else:
-                namespaces = texts(term, "namespaces") or [pod.namespace]
+            namespaces = _term_namespaces(view, term, pod.namespace)
             if not view.selects(selector, namespaces):
-                problem = f"no pod in {', '.join(namespaces)} matches {selectors.render(selector)}"
+                query = selectors.render(selector)
+                scope = "any namespace" if namespaces is None else ", ".join(namespaces)
+                problem = f"no pod in {scope} matches {query}"
                 fix = "correct the selector, or remove the affinity term"
-                yield violation(pod.owner, f"{field}.labelSelector", problem, fix)
+                others = [other.owner for other in view.matching_pods({}, namespaces) if other is not pod]
+                field = f"{field}.labelSelector"
+                yield violation(pod.owner, field, problem, fix, missing=query, candidates=others)
+
+
+def _term_namespaces(view: ClusterView, term: object, own_namespace: str) -> list[str] | None:
+    """Return the namespaces in which an affinity term looks for pods, or None for all."""
+    listed = texts(term, "namespaces")
+    if value_at(term, "namespaceSelector") is None:
+        return listed or [own_namespace]
+    selector = mapping(term, "namespaceSelector")
+    return None if selectors.is_empty(selector) else sorted({*listed, *view.namespaces_matching(selector)})
 
 
 _REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution[]"
 _PREFERRED: Final = "preferredDuringSchedulingIgnoredDuringExecution[].podAffinityTerm"
 _AFFINITY_TYPES: Final = "affinity.podAffinity|podAntiAffinity"
 AFFINITIES: Final = f"{_AFFINITY_TYPES}.{_REQUIRED} {_AFFINITY_TYPES}.{_PREFERRED}"
+REQUIRED_AFFINITY: Final = f"affinity.podAffinity.{_REQUIRED}"
+"""Only such a term leaves a pod unschedulable if it matches nothing."""
 
 
 @rule("topology-spread-selects-nothing", RuleSeverity.REFERENCE, per_object=True)
