@@ -17,6 +17,7 @@ from charts_py.review.model import APPLICATIONS, CRD, PROJECT, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.rules.connections import can_affect_connections
 from charts_py.validation.checks.pods import pod_template
+from charts_py.validation.checks.route_backends import GATEWAY_GROUP, HTTP_PROXY
 from charts_py.validation.checks.rules.workloads import REQUIRED_AFFINITY
 from charts_py.validation.checks.secret_producers import secret_producers
 
@@ -119,7 +120,18 @@ def _consumers(review: ObjectReview) -> Iterator[SourceQuery]:
 
 
 def _providers(review: ObjectReview) -> Iterator[SourceQuery]:
-    for target in sorted(named_references(review.new) - named_references(review.old)):
+    references = named_references(review.new)
+    for target in sorted(references):
+        # Many sources name a Gateway's namespace, but few have its listeners.
+        if target.kind == "Gateway":
+            word = "listeners" if target.group == GATEWAY_GROUP else "servers"
+            yield SourceQuery(namespace=target.namespace, words=(word,))
+    if review.is_a(HTTP_PROXY):
+        yield SourceQuery(words=("includes", review.object.name))
+
+    for target in sorted(references - named_references(review.old)):
+        if target.group == GATEWAY_GROUP and review.old is None:
+            continue
         if target.namespace:
             yield SourceQuery(namespace=target.namespace)
         else:

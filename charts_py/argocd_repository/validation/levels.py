@@ -23,7 +23,9 @@ def level_of(finding: Finding, placed: PlacedManifest, source_files: Iterable[by
     """Return the severity. `source_files` are the files that the object is rendered from."""
     if finding.rule == credentials.secret_in_plain_text.id:
         return secret_level(finding.field, placed, source_files)
-    if finding.rule == "service-target-port-missing" and has_no_candidates(finding):
+    if finding.rule in ("service-target-port-missing", "route-listener-missing") and has_no_candidates(
+        finding
+    ):
         return "ignore"
     return "error" if is_refusal(finding, client_side_apply=placed.is_applied_client_side) else "warning"
 

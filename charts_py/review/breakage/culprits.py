@@ -52,18 +52,19 @@ class CulpritFinder:
                 return owner
             return self._change.after.derived(crds_by_kind)[owner.group, owner.kind]
 
+        namespaces = owner.namespace, (fault.finding.target or owner).namespace
         suspects = self._suspects | ({owner} & changed.keys())
         nearest_first = sorted(suspects, key=lambda other: (_distance(owner, other), other))
         for candidate in nearest_first:
             if self._revalidated_objects > _MAX_REVALIDATED_OBJECTS:
                 break
-            if fault.key in self._faults_fixed_by(candidate, rule.id, owner.namespace):
+            if fault.key in self._faults_fixed_by(candidate, rule.id, namespaces):
                 return candidate
         return nearest_first[0]
 
-    def _undo(self, candidate: ObjectId, rule_id: str, namespace: str) -> set[Hashable]:
+    def _undo(self, candidate: ObjectId, rule_id: str, namespaces: tuple[str, ...]) -> set[Hashable]:
         objects: dict[ObjectId, Manifest] = {}
-        for name in dict.fromkeys(("", namespace, candidate.namespace)):
+        for name in dict.fromkeys(("", *namespaces, candidate.namespace)):
             objects.update(self._objects_by_namespace.get(name, ()))
         with_change = self._fault_keys(objects, rule_id)
 

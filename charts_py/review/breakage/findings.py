@@ -30,7 +30,7 @@ _OTHER_FAULTS: Final = frozenset(
     {
         *("namespace-missing", "service-account-missing", "priority-class-missing", "runtime-class-missing"),
         *("probe-port-missing", "quota-too-small", "secret-made-twice", "scale-target-shared", "pdb-overlap"),
-        "route-backend-missing",
+        *("route-listener-missing", "route-backend-missing"),
         "annotation-issuer-missing",
     }
 )

@@ -14,6 +14,7 @@ from charts_py.contract.accessors import mappings, string_map, text, texts
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.review.connections.needs import TUNNEL_PORTS, Block, Network, Route, target_port
 from charts_py.review.connections.policies import Labels, Pods
+from charts_py.validation.checks.cluster_view import object_id
 from charts_py.validation.checks.pods import PodTemplate
 from charts_py.validation.checks.route_backends import (
     GATEWAY_ROUTES,
@@ -24,7 +25,7 @@ from charts_py.validation.checks.route_backends import (
     parent_gateway,
 )
 
-_ISTIO_GATEWAY: Final = "Gateway.networking.istio.io"
+ISTIO_GATEWAY: Final = "Gateway.networking.istio.io"
 _CONTROLLER_NAMESPACES: Final = ("envoy-gateway-system", "traefik", "kong", "nginx-gateway", "kube-system")
 """The usual namespaces of the implementations whose proxies need not run beside the Gateway."""
 _ANY_LABELS: Final = Labels(is_partial=True)
@@ -58,7 +59,8 @@ def routed_paths(network: Network) -> dict[tuple[ObjectId, Backend], RoutedPath]
             attempts = [network.blocks_from(proxy, routes) for proxy in proxies]
             blocks = [block for attempt in attempts for block in attempt] if all(attempts) else []
             is_closed = all(pods and network.policies.close(pods, ports) for pods, ports in routes)
-            participants = (route, backend.service, *servers, *(proxy.owner for proxy in known))
+            gateways = _istio_gateways(route, manifest)
+            participants = (route, backend.service, *servers, *gateways, *(proxy.owner for proxy in known))
             paths[route, backend] = RoutedPath(blocks, bool(known) or is_closed, participants)
     return paths
 
@@ -85,8 +87,7 @@ def _istio_proxies(network: Network, route: ObjectId, manifest: Manifest) -> lis
     """Return the pods of a VirtualService's Gateways, or nothing unless Git has those of every Gateway."""
     proxies = []
     for reference in _istio_gateways(route, manifest):
-        namespace, _, name = reference.rpartition("/")
-        gateway = network.get(_ISTIO_GATEWAY, namespace or route.namespace, name)
+        gateway = network.get(ISTIO_GATEWAY, reference.namespace, reference.name)
         selector = string_map(gateway, "spec", "selector")
         pods = network.pods_in_any_namespace(selectors.from_labels(selector)) if selector else []
         if not pods:
@@ -95,9 +96,10 @@ def _istio_proxies(network: Network, route: ObjectId, manifest: Manifest) -> lis
     return proxies
 
 
-def _istio_gateways(route: ObjectId, manifest: Manifest) -> list[str]:
+def _istio_gateways(route: ObjectId, manifest: Manifest) -> list[ObjectId]:
     names = texts(manifest, "spec", "gateways") if qualified_kind(route) == VIRTUAL_SERVICE else []
-    return [name for name in names if name != "mesh"]
+    parts = [name.rpartition("/") for name in names if name != "mesh"]
+    return [object_id(ISTIO_GATEWAY, namespace or route.namespace, name) for namespace, _, name in parts]
 
 
 def _likely_proxies(network: Network, route: ObjectId, manifest: Manifest) -> list[Pods | None]:

@@ -15,7 +15,7 @@ from charts_py.review.connections.addresses import own_addresses
 from charts_py.review.connections.needs import BINDINGS, Block, ClosedPort, Need, Network
 from charts_py.review.connections.other_policies import UNANALYZED_KINDS, unanalyzed_policy
 from charts_py.review.connections.policies import Direction, may_allow
-from charts_py.review.connections.routes import routed_paths
+from charts_py.review.connections.routes import ISTIO_GATEWAY, routed_paths
 from charts_py.review.model import NETWORK_POLICY, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.pod_references import references_to
@@ -28,6 +28,7 @@ _RELEVANT_FIELDS: Final = {
     "Service": "spec",
     "ConfigMap": "data",
     "Namespace": "metadata.labels",
+    ISTIO_GATEWAY: "spec.selector",
     **dict.fromkeys(BINDINGS, "subjects"),
     **dict.fromkeys(ROUTE_KINDS, "spec"),
 }

@@ -231,6 +231,13 @@ def test_policy_that_excludes_the_gateway_is_reported_if_the_route_locates_it(ru
     assert not blocked([EDGE, INGRESS], [], excluding)
 
 
+def test_gateway_that_selects_a_blocked_proxy_is_the_cause():
+    gateway, proxy = ISTIO_GATEWAY
+    unchanged = [VIRTUAL_SERVICE, proxy, workload("other"), policy("Ingress", from_namespace("edge"))]
+    moved = {**gateway, "spec": {"selector": {"app": "other"}}}
+    assert blocked(unchanged, [gateway], [moved], "Gateway") == LOST
+
+
 def test_new_route_to_blocked_pods_is_a_warning_unless_it_replaces_a_blocked_one():
     assert blocked([policy("Ingress")], [], [HTTP_ROUTE], "HTTPRoute") == MAYBE_LOST
     assert not blocked([policy("Ingress")], [INGRESS], [HTTP_ROUTE])

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from charts_py.contract.accessors import sequence, string_set, value_at
+from charts_py.contract.accessors import sequence, string_set, text, value_at
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule
@@ -13,6 +13,7 @@ from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import APPLICATION, ObjectReview
 from charts_py.review.rule_registry import on_apply
 from charts_py.review.rules.exposure import AUTHENTICATE_ADVICE, is_expected, is_private
+from charts_py.validation.checks.route_backends import HTTP_PROXY
 
 INGRESS: Final = "Ingress.networking.k8s.io"
 GATEWAY: Final = "Gateway.networking.istio.io"
@@ -21,7 +22,7 @@ _ROUTES: Final = tuple(
     f"{protocol}Route.gateway.networking.k8s.io" for protocol in ("HTTP", "GRPC", "TLS", "TCP")
 )
 _DNS_ENDPOINT: Final = "DNSEndpoint.externaldns.k8s.io"
-_KINDS_WITH_HOSTS: Final = (INGRESS, GATEWAY, VIRTUAL_SERVICE, *_ROUTES, _DNS_ENDPOINT)
+_KINDS_WITH_HOSTS: Final = (INGRESS, GATEWAY, VIRTUAL_SERVICE, HTTP_PROXY, *_ROUTES, _DNS_ENDPOINT)
 _DNS_OWNER: Final = ("spec", "source", "helm", "valuesObject", "txtOwnerId")
 
 
@@ -100,6 +101,8 @@ def served_hosts(review: ObjectReview, manifest: Manifest | None) -> set[str]:
             names |= string_set(server, "hosts")
     elif review.is_a(VIRTUAL_SERVICE) and string_set(manifest, "spec", "gateways") - {"mesh"}:
         names = string_set(manifest, "spec", "hosts")
+    elif review.is_a(HTTP_PROXY):
+        names = {text(manifest, "spec", "virtualhost", "fqdn")} - {""}
     elif review.is_a(*_ROUTES):
         # A route whose parent is a Service configures the mesh, and no gateway.
         if any(value_at(parent, "kind") != "Service" for parent in sequence(manifest, "spec", "parentRefs")):

@@ -25,7 +25,7 @@ _CONTAINER_PORT_RULES: Final = (
     *("service-target-port-missing", "probe-port-missing"),
     *("network-policy-port-missing", "mesh-policy-port-missing"),
 )
-_NEED_CANDIDATES: Final = ("affinity-selects-nothing",)
+_NEED_CANDIDATES: Final = ("affinity-selects-nothing", "route-listener-missing")
 
 
 def is_refusal(finding: Finding, *, client_side_apply: bool) -> bool:

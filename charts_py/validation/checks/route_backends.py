@@ -12,17 +12,18 @@ GATEWAY_GROUP: Final = "gateway.networking.k8s.io"
 GATEWAY_ROUTES: Final = tuple(
     f"{protocol}Route.{GATEWAY_GROUP}" for protocol in ("HTTP", "GRPC", "TCP", "TLS", "UDP")
 )
+HTTP_PROXY: Final = "HTTPProxy.projectcontour.io"
 INGRESS: Final = "Ingress.networking.k8s.io"
 VIRTUAL_SERVICE: Final = "VirtualService.networking.istio.io"
-_TRAEFIK_ROUTES: Final = tuple(
+TRAEFIK_ROUTES: Final = tuple(
     f"IngressRoute{protocol}.traefik.{domain}"
     for protocol in ("", "TCP", "UDP")
     for domain in ("io", "containo.us")
 )
 _PATHS: Final = {
     **dict.fromkeys(GATEWAY_ROUTES, "spec.rules[].backendRefs[]"),
-    **dict.fromkeys(_TRAEFIK_ROUTES, "spec.routes[].services[]"),
-    "HTTPProxy.projectcontour.io": "spec.routes[].services[] spec.tcpproxy.services[]",
+    **dict.fromkeys(TRAEFIK_ROUTES, "spec.routes[].services[]"),
+    HTTP_PROXY: "spec.routes[].services[] spec.tcpproxy.services[]",
     INGRESS: "spec.defaultBackend.service spec.rules[].http.paths[].backend.service",
     VIRTUAL_SERVICE: "spec.http|tls|tcp[].route[].destination",
 }

@@ -88,6 +88,9 @@ rollout-reference-missing:
 rollout-route-missing: [*rollout, [VirtualService.networking.istio.io shop/web, {}]]
 route-backend-missing:
   - [IngressRoute.traefik.io shop/web, {spec: {routes: [{services: [{name: gone}]}]}}]
+route-listener-missing:
+  - [Gateway.gateway.networking.k8s.io shop/main, {spec: {listeners: [{name: http}]}}]
+  - [HTTPRoute.gateway.networking.k8s.io shop/web, {spec: {parentRefs: [{name: main, sectionName: gone}]}}]
 scale-target-shared:
   - - HorizontalPodAutoscaler.autoscaling shop/a
     - &scaler {spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}}

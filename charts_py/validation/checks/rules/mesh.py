@@ -11,6 +11,7 @@ from charts_py.contract.accessors import entries, mapping, mappings, number, str
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
+from charts_py.validation.checks.listeners import host_matches, hosts_overlap
 from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
 from charts_py.validation.checks.rules.network import check_service_port, selector_advice
 
@@ -163,14 +164,26 @@ def virtual_service_host_unserved(view: ClusterView) -> Iterator[Finding]:
             yield _unresolved_host(view, identity, field, host)
         # The hosts of an external Gateway are unknown.
         defined = [gateway for _, _, _, gateway in gateways if gateway is not None]
-        hosts = [each for gateway in defined for _, each in walk(gateway, "spec.servers[].hosts[]")]
-        served = sorted({text(each).rpartition("/")[2] for each in hosts})
+        served = sorted({each for gateway in defined for each in _hosts_for(gateway, identity.namespace)})
         if in_mesh or not gateways or len(defined) < len(gateways):
             continue
-        if not any(host_matches(each, host) for each in served):
+        if not any(hosts_overlap(each, host) for each in served):
             listing = ", ".join(f"{namespace}/{name}" for _, namespace, name, _ in gateways)
-            problem = f"Gateway {listing} serves {', '.join(served) or 'no host'}, not {host}"
-            yield violation(identity, field, problem, "add the host to a gateway or remove it here")
+            problem = (
+                f"Gateway {listing} serves {', '.join(served) or 'no host'} for this namespace, not {host}"
+            )
+            fix = "add the host to a gateway or remove it here"
+            yield violation(identity, field, problem, fix, missing=host, candidates=served)
+
+
+def _hosts_for(gateway: Manifest, namespace: str) -> Iterator[str]:
+    """Yield the hosts for the VirtualServices of a namespace. A Gateway can write `NAMESPACE/HOST`."""
+    for _, entry in walk(gateway, "spec.servers[].hosts[]"):
+        allowed, _, host = text(entry).rpartition("/")
+        if allowed == ".":
+            allowed = text(gateway, "metadata", "namespace")
+        if not namespace or allowed in ("", "*", namespace):
+            yield host
 
 
 def _destinations(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
@@ -314,13 +327,6 @@ def _service_entry_hosts(view: ClusterView) -> tuple[set[str], set[str]]:
     """Return all hosts of the ServiceEntries, and those among them that are wildcards."""
     hosts = {host for _, _, host in view.texts("ServiceEntry.networking.istio.io", "spec.hosts[]")}
     return hosts, {host for host in hosts if host.startswith("*")}
-
-
-def host_matches(pattern: str, host: str) -> bool:
-    """Return whether a Gateway or ServiceEntry host (`*`, `*.example.com` or a full name) matches `host`."""
-    if pattern in ("*", host):
-        return True
-    return pattern.startswith("*.") and host.removeprefix("*").endswith(pattern[1:])
 
 
 def _unresolved_host(view: ClusterView, owner: ObjectId, field: str, host: str) -> Finding:

@@ -2,7 +2,8 @@ import pytest
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.rules.mesh import host_matches, resolve_host
+from charts_py.validation.checks.listeners import host_matches
+from charts_py.validation.checks.rules.mesh import resolve_host
 
 SERVICE = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "api", "namespace": "n"}}
 NAMESPACE = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "n"}}
