@@ -12,10 +12,12 @@ from charts_py.argocd_repository.breakage.source_search import SourceSearch
 from charts_py.argocd_repository.step4_sources.targets import Target
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.contract.grouping import group_by
+from charts_py.contract.manifest import qualified_kind
 from charts_py.contract.program.wording import join_truncated
+from charts_py.review.breakage.findings import kinds_without_schema
 from charts_py.review.breakage.triggers import needs_validation
 from charts_py.review.connections.routes import gateway_namespaces
-from charts_py.review.model import ObjectReview
+from charts_py.review.model import CRD, ObjectReview
 
 MAX_RENDERED_SOURCES: Final = 60
 """Two cores render this many small charts in about five seconds."""
@@ -34,6 +36,7 @@ class Neighbors:
         self._visited: set[Target] = set()
         self._failed: set[str] = set()
         self._over_limit: set[str] = set()
+        self._without_schema: set[str] = set()
         self.objects: Final[dict[str, list[PlacedManifest]]] = defaultdict(list)
         """By cluster."""
         self.unread_namespaces: Final[dict[str, set[str]]] = defaultdict(set)
@@ -50,9 +53,17 @@ class Neighbors:
             )
 
         self._searches = self._untouched_sources()
-        if not self._searches:
-            return
+        if self._searches:
+            self._render_related(relevant, known_objects)
 
+        for cluster, changed in group_by(relevant, lambda review: review.cluster).items():
+            placed = [each for each in (*known_objects, *self.objects[cluster]) if each.cluster == cluster]
+            crds = [each.manifest for each in placed if qualified_kind(each.identity) == CRD]
+            self._without_schema |= kinds_without_schema([each.new for each in changed if each.new], crds)
+
+    def _render_related(
+        self, relevant: Sequence[ObjectReview], known_objects: Sequence[PlacedManifest]
+    ) -> None:
         direct: list[tuple[str, SourceQuery]] = []
         for review in relevant:
             direct += [(review.cluster, query) for query in queries.queries_for(review)]
@@ -74,6 +85,9 @@ class Neighbors:
         if self._failed:
             names = join_truncated(sorted(self._failed), _MAX_LISTED)
             yield f"{start}, which could not be rendered: {names}."
+        if self._without_schema:
+            kinds = join_truncated(sorted(self._without_schema), _MAX_LISTED)
+            yield f"Git has no CRD for these changed kinds, so their fields were not validated: {kinds}."
 
     def _untouched_sources(self) -> dict[str, SourceSearch]:
         # The comparison also has the sources of a changed Application that could not be rendered.

@@ -232,6 +232,18 @@ def _check_metadata(identity: ObjectId, manifest: Manifest, version: str) -> Ite
         yield replace(finding, object=identity)
 
 
+def kinds_without_schema(manifests: Iterable[Manifest], crds: Iterable[Manifest]) -> set[str]:
+    """Return the custom kinds of which `check_schemas` can validate only the metadata."""
+    defined = {(text(crd, "spec", "group"), text(crd, "spec", "names", "kind")) for crd in crds}
+    samples = {}
+    for manifest in manifests:
+        identity = ObjectId.of(manifest)
+        if not is_built_in(identity.group) and (identity.group, identity.kind) not in defined:
+            samples[manifest["apiVersion"], identity.kind] = manifest
+    findings = _schema_check().run("", Region.kubernetes, samples.values()) if samples else []
+    return {finding.object.kind for finding in findings if finding.rule == RULE_MISSING}
+
+
 def crds_by_kind(view: ClusterView) -> dict[tuple[str, str], ObjectId]:
     """Return the CRD for each group and kind."""
     crds = {}
