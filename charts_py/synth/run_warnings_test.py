@@ -64,3 +64,10 @@ def test_data_without_a_copy_is_named_before_the_other_findings():
 def test_summary_counts_the_new_warnings_that_do_not_fit():
     known = RunWarnings(fleet=texts("a")).digests()
     assert "2 more warnings (1 new)" in RunWarnings(fleet=texts(*"abcd"), known=known).summary()[-1]
+
+
+def test_only_the_full_list_says_how_to_silence_a_finding():
+    warnings = RunWarnings(findings=findings("a"))
+    line, advice = warnings.all()
+    assert "to silence" in advice
+    assert warnings.summary() == [line] == [entry.text for entry in warnings.entries()]

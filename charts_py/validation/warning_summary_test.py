@@ -1,7 +1,6 @@
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
-from charts_py.synth.run_warnings import RunWarnings
-from charts_py.validation.warning_summary import summary_line
+from charts_py.validation.warning_summary import distinct, finding_line, summary_line
 
 
 def findings(chart, rule, count, cluster="lab/a"):
@@ -11,11 +10,10 @@ def findings(chart, rule, count, cluster="lab/a"):
     ]
 
 
-def test_single_finding_is_listed_once_for_all_regions_and_only_the_full_list_has_advice():
+def test_single_finding_is_listed_once_for_all_regions():
     both = findings("shop", "image-latest", 1) + findings("shop", "image-latest", 1, "lab/b")
-    line, advice = RunWarnings(findings=both).all()
+    (line,) = map(finding_line, distinct(both))
     assert summary_line(both) == line == "image-latest: Pod shop/p0: message (lab/a and 1 more)"
-    assert "to silence" in advice
 
 
 def test_many_findings_are_counted_on_one_line():
