@@ -15,6 +15,7 @@ from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import REVIEW_SETTINGS
 from charts_py.contract.risks import RiskRule
+from charts_py.renderers.errors import FETCH_REMEDY, NotRenderedError
 from charts_py.review.model import (
     CONTROLLER_RESTART,
     ChangedFile,
@@ -102,7 +103,8 @@ class UnevaluatedGroup(NamedTuple):
 
 def unevaluated_groups(report: Report) -> Iterator[UnevaluatedGroup]:
     # A long list is truncated, and most of its entries are usually remote charts.
-    faults_first = sorted(report.not_evaluated, key=lambda entry: "--fetch" in entry.remedy)
+    _, fetch = NotRenderedError("", FETCH_REMEDY).clauses()
+    faults_first = sorted(report.not_evaluated, key=lambda entry: fetch in entry.remedy)
     groups = group_by(faults_first, lambda entry: (entry.reason, entry.remedy))
     for (reason, remedy), entries in groups.items():
         files = sorted({entry.file for entry in entries})
