@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
-from itertools import chain
 
 from charts_py.argocd_repository import settings, waivers
 from charts_py.argocd_repository.discovery import read_revisions
@@ -62,9 +61,9 @@ def compare_directory(
         _refuse_new_invalid_files(selection)
         placement = ClusterPlacement(selection.targets, named_clusters)
         comparison = ObjectComparison(placement, selection)
-        pairs = [pair for pair in comparison.changed_pairs() if pair.latest.key not in omitted]
-        pairs += comparison.wiped_objects(pairs)
-        changed_objects = list(filter(None, chain.from_iterable(pairs)))
+        changes = comparison.changed_objects(omitted)
+        pairs = [changed.pair for changed in changes]
+        changed_objects = [side for pair in pairs for side in (pair.old, pair.new) if side is not None]
 
         # Step 6: account for each changed file.
         knows_clusters = bool(base_settings.clusters)
@@ -72,7 +71,7 @@ def compare_directory(
 
         # The risk rules claim less if a part of the change is unknown, so they run last.
         is_known = not any(decide(evidence).obstacles for evidence in files)
-        verdicts = comparison.verdicts(pairs, is_whole_change_known=is_known)
+        verdicts = comparison.verdicts(changes, is_whole_change_known=is_known)
         report = build_report(selection, files, [pair.latest for pair in pairs], verdicts, full=full)
         report = replace(report, base=base, notes=[*report.notes, *comparison.neighbors.notes()])
         report = with_chart_updates(report, selection, placement)

@@ -13,7 +13,6 @@ from charts_py.argocd_repository.discovery import read_revisions
 from charts_py.argocd_repository.step1_git_tree.snapshot import Snapshot
 from charts_py.argocd_repository.step3_applications.applications import DiscoveredApplication
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
-from charts_py.contract.argocd import pruning
 from charts_py.contract.finding import Finding, synth_warning
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.program.wording import join_truncated
@@ -21,7 +20,8 @@ from charts_py.contract.repository import ARGOCD, GENERATED
 from charts_py.contract.risks import RiskRule
 from charts_py.renderers.cache import Cache
 from charts_py.review.fleet.takeovers import LiveKey, Takeover
-from charts_py.review.model import Report
+from charts_py.review.model import Effect, Report
+from charts_py.review.sync import Fate
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -82,15 +82,12 @@ class HandWritten:
             if placed is None or placed.application is None:
                 continue
             successor = successors.get(placed.application.identity)
-            if successor is None:
-                outcome = pruning.after_deletion(placed.manifest, placed.application)
-            else:
-                outcome = pruning.after_removal(placed.manifest, successor)
+            fate = Fate(application=successor or placed.application, is_deleted=successor is None)
             takeovers[key] = Takeover(
                 manifest=before[key].manifest if key in before else None,
                 application=placed.application.name,
                 is_still_delivered=key in after,
-                may_be_deleted=outcome.deleted,
+                may_be_deleted=fate.of(placed.manifest).effect is Effect.PRUNED,
             )
         return takeovers
 

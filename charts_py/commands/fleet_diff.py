@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -69,51 +70,32 @@ def build_report(
     )
 
     sources = Sources(root, base, comparison.paths)
-    manifests = review_generated(root, base, files, destinations, sources, takeovers=takeovers)
+    report = review_generated(root, base, files, destinations, sources, takeovers=takeovers)
+    report = _with_chart_objects(root, files, report, sources, fetch=fetch)
 
-    generated = _with_chart_objects(root, files, manifests.verdicts, sources, fetch=fetch)
     verdicts = with_upgrade_risks(
-        generated.verdicts, root, comparison.paths, old=sources.old_settings, new=sources.new_settings
+        report.verdicts, root, comparison.paths, old=sources.old_settings, new=sources.new_settings
     )
     verdicts = _with_missing_image_entries(root, verdicts)
     edited = {file.path for file in files if file.path.startswith(f"{GENERATED}/")}
     images = review_new_images(root, base, verdicts, edited, destinations.after.deployed)
-    verdicts = list(images.verdicts)
-    waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
-    verdicts = [apply_waivers(verdict, waivers, utc_today()) for verdict in verdicts]
+    waivers = sources.waivers() if any(verdict.risks for verdict in images.verdicts) else {}
+    verdicts = [apply_waivers(verdict, waivers, utc_today()) for verdict in images.verdicts]
 
-    unused_inputs = _review_kustomizations(root, base, sources, fetch=fetch)
-    app_risks = _app_file_risks(root, base, comparison.paths, sources)
-    freshness = _check_freshness(root, comparison.paths, synth_check, regenerated=bool(files))
-    return Report(
-        verdicts=sort_verdicts([*verdicts, *user_applications.verdicts]),
-        chart_updates=user_applications.chart_updates,
-        other_files=list(dict.fromkeys([*manifests.other_files, *user_applications.other_files])),
-        not_evaluated=[
-            *unread_files(files, destinations),
-            *user_applications.not_evaluated,
-            *manifests.not_evaluated,
-            *generated.not_evaluated,
-            *freshness.not_evaluated,
-        ],
-        risks=[
-            *manifests.risks,
-            *argocd_setting_risks(sources),
-            *user_applications.risks,
-            *unused_inputs.risks,
-            *app_risks,
-            *freshness.risks,
-        ],
-        base=base,
-        notes=[
-            *manifests.notes,
-            *user_applications.notes,
-            *generated.notes,
-            *images.notes,
-            *unused_inputs.notes,
-        ],
-        suggested_settings=user_applications.suggested_settings,
+    report = replace(report, base=base, verdicts=verdicts).extended(
+        Report(
+            not_evaluated=list(unread_files(files, destinations)),
+            risks=list(argocd_setting_risks(sources)),
+            notes=images.notes,
+        ),
+        user_applications,
+        _review_kustomizations(root, base, sources, fetch=fetch),
+        Report(risks=_app_file_risks(root, base, comparison.paths, sources)),
+        _check_freshness(root, comparison.paths, synth_check, regenerated=bool(files)),
     )
+    other_files = list(dict.fromkeys(report.other_files))
+    # Only the hand-written files have a state, and a partial list would mislead.
+    return replace(report, verdicts=sort_verdicts(report.verdicts), other_files=other_files, files=())
 
 
 class _HandWrittenReview(NamedTuple):
@@ -146,16 +128,17 @@ def _review_hand_written(
 
 
 def _with_chart_objects(
-    root: Path, files: Sequence[ChangedFile], verdicts: Sequence[Verdict], sources: Sources, *, fetch: bool
+    root: Path, files: Sequence[ChangedFile], report: Report, sources: Sources, *, fetch: bool
 ) -> Report:
     """Add the objects inside changed Helm charts. The renderers are loaded only if an Application changes."""
-    if not any(text(verdict.new or verdict.old, "kind") == "Application" for verdict in verdicts):
-        return Report(verdicts=verdicts)
+    if not any(text(verdict.new or verdict.old, "kind") == "Application" for verdict in report.verdicts):
+        return report
 
     from charts_py.review.fleet.add_on_charts import review_charts
 
     cache = fetch_option.cache(fetch=fetch)
-    return review_charts(files, verdicts, root, cache, sources.fleet_file, fetch=fetch)
+    charts = review_charts(files, report.verdicts, root, cache, sources.fleet_file, fetch=fetch)
+    return replace(report, verdicts=()).extended(charts)
 
 
 def _with_missing_image_entries(root: Path, verdicts: list[Verdict]) -> list[Verdict]:

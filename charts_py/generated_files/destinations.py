@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple
 from charts_py.contract import names
 from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.repository import ARGOCD, INSTALL, layer_directory, path_in_region
+from charts_py.contract.repository import ARGOCD, INSTALL, layer_directory
 from charts_py.generated_files.argocd_files import instance_of, is_argocd_file, is_rollout_file
 from charts_py.resources.argocd.deployed import HUB, Deployed
 
@@ -108,14 +108,6 @@ class Destinations:
         before, after = (side.deployed.directory_of(path) for side in (self.before, self.after))
         # If `argocd/` is gone altogether, another tool may have taken over.
         return before is not None and before != after and bool(self.after.deployed.applications)
-
-    def application_move(self, old_path: str, new_path: str) -> tuple[str, str] | None:
-        """Return the old and the new layer or chart, if the old Application loses sight of a moved object."""
-        old = self.before.deployed.directory_of(old_path) or "/".join(old_path.split("/")[:4])
-        new = self.after.deployed.directory_of(new_path) or "/".join(new_path.split("/")[:4])
-        old_name, new_name = path_in_region(old), path_in_region(new)
-        # The name stays the same if the region is renamed.
-        return None if new_path.startswith(f"{old}/") or old_name == new_name else (old_name, new_name)
 
     @cached_property
     def shared_clusters(self) -> Mapping[TargetCluster, tuple[str, ...]]:

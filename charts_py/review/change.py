@@ -54,7 +54,7 @@ def changes(old: Any, new: Any) -> tuple[Change, ...]:
 
 
 def _changes(old: Any, new: Any, path: str, steps: KeyPath) -> Iterator[Change]:
-    if _strictly_equal(old, new):
+    if strictly_equal(old, new):
         return
     if isinstance(old, dict) and isinstance(new, dict):
         for key in [*new, *(key for key in old if key not in new)]:
@@ -94,12 +94,12 @@ def _list_changes(old: list[Any], new: list[Any], path: str, steps: KeyPath) -> 
             yield Change(path=f"{path}[{name}]", new=new[index], op="add", steps=(*steps, index))
 
 
-def _strictly_equal(old: Any, new: Any) -> bool:
+def strictly_equal(old: Any, new: Any) -> bool:
     """Compare two values. Unlike Python's `==`, this distinguishes `1` from `true`."""
     if old is new:
         return True
     if type(old) is not type(new) or old != new:
         return False
     if isinstance(old, dict):
-        return all(_strictly_equal(value, new[key]) for key, value in old.items())
-    return not isinstance(old, list) or all(map(_strictly_equal, old, new))
+        return all(strictly_equal(value, new[key]) for key, value in old.items())
+    return not isinstance(old, list) or all(map(strictly_equal, old, new))

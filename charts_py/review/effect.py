@@ -7,7 +7,6 @@ from typing import Final
 
 from charts_py.contract.accessors import value_at
 from charts_py.contract.argocd import objects as argo
-from charts_py.contract.argocd import pruning
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.exclusions import exclusion
 from charts_py.contract.manifest import Manifest, qualified_kind
@@ -46,14 +45,6 @@ _OPERATOR_RESTARTS: Final = {
 }
 """Fields of custom resources that their controller copies into a pod template."""
 
-_UNPRUNABLE_DETAIL: Final = (
-    "its AppProject no longer allows it, so Argo CD cannot prune it; delete it manually"
-)
-_CONFIRMATION_DETAIL: Final = (
-    "in each cluster that has synced its Prune=confirm option, Argo CD waits until you run "
-    "argocd app confirm-deletion, and syncs no later commit until then"
-)
-
 
 class EffectPredictor:
     """Predicts effects, once for all regions that get the same change."""
@@ -87,6 +78,8 @@ def predict_effect(review: ObjectReview) -> tuple[Effect, str]:
         return effect, detail
     if note.skips:
         return Effect.NOT_APPLIED, note.clause
+    if effect is Effect.REFUSED:
+        return effect, detail
     return effect, "; ".join(filter(None, (detail, note.clause)))
 
 
@@ -170,25 +163,16 @@ def _manual_effect(review: ObjectReview) -> tuple[Effect, str]:
 
 
 def _removal_effect(review: ObjectReview) -> tuple[Effect, str]:
-    if review.removal is not None:
-        is_pruned = review.removal.effect is Effect.PRUNED
-        consequence = _PRUNE_CONSEQUENCES.get(qualified_kind(review.object)) if is_pruned else None
-        return review.removal.effect, "; ".join(filter(None, (review.removal.detail, consequence)))
-    if review.no_longer_synced:
+    removal = review.removal
+    assert removal is not None
+    if removal.effect is not Effect.PRUNED:
         moved = f"the region moves to cluster {review.other_cluster}; " if review.other_cluster else ""
-        return Effect.LEFT, f"{moved}Argo CD no longer syncs it"
-    old = review.old or {}
-    outcome = pruning.after_removal(old)
-    if not outcome.deleted:
-        return Effect.LEFT, outcome.reason
-    if review.unprunable:
-        return Effect.LEFT, pruning.UNTRACKED if argo.is_untracked(old) else _UNPRUNABLE_DETAIL
-    if review.is_a(APPLICATION) and not ArgoApplication(manifest=old).cascades:
-        return Effect.PRUNED, "the resources that it deployed remain"
-    confirm = _CONFIRMATION_DETAIL if outcome.needs_confirmation else ""
-    return Effect.PRUNED, "; ".join(
-        filter(None, (_PRUNE_CONSEQUENCES.get(qualified_kind(review.object)), confirm))
-    )
+        return removal.effect, moved + removal.detail
+
+    consequence = _PRUNE_CONSEQUENCES.get(qualified_kind(review.object))
+    if review.is_a(APPLICATION) and not ArgoApplication(manifest=review.old or {}).cascades:
+        consequence = "the resources that it deployed remain"
+    return Effect.PRUNED, "; ".join(filter(None, (removal.detail, consequence, removal.confirmation)))
 
 
 def _patch_detail(review: ObjectReview) -> str:

@@ -7,7 +7,7 @@ result for that object: an `Effect` and the `Finding` of each risk. A `Report` c
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from enum import StrEnum
 from functools import cached_property
 from typing import Any, Final, NamedTuple, Protocol
@@ -63,10 +63,16 @@ CONTROLLER_RESTART: Final = "its controller then restarts the pods"
 
 @dataclass(frozen=True)
 class Removal:
-    """What happens to a removed object, if its Namespace or a hand-written Application decides it."""
+    """What happens to a removed object."""
 
     effect: Effect
     detail: str = ""
+    confirmation: str = ""
+    """How to confirm the deletion, if Argo CD waits for that."""
+
+
+ORPHANED: Final = Removal(Effect.LEFT, "Argo CD no longer syncs it")
+"""The object's Application or region is removed or renamed, or moves to another cluster."""
 
 
 CRD: Final = "CustomResourceDefinition.apiextensions.k8s.io"
@@ -122,17 +128,12 @@ class ObjectReview:
     """Equal for the objects that one Argo CD Application syncs; "" if the Application is unknown."""
     region_objects: RegionObjects = field(default_factory=RegionObjects, compare=False)
     """The objects that the same region has after the change."""
-    no_longer_synced: bool = False
-    """Whether Argo CD stops syncing the object to this cluster, because its layer is empty or its region was
-    removed, renamed or moved to another cluster."""
     applied_manually: bool = False
     """Whether an administrator applies it, usually with `novacron connect`."""
     is_optional: bool = False
     """Whether it is in `argocd/install/optional/`, which `novacron connect` does not apply."""
     client_side_apply: bool = False
     """Whether its Application is known not to use server-side apply."""
-    unprunable: bool = False
-    """Whether Argo CD loses its permission to prune the object in the same change that removes the object."""
     built_in: bool = False
     """Whether one of NovaCron's own components generates it."""
     exists_in_other_region: Callable[[], bool] = field(default=lambda: False, compare=False)
@@ -152,7 +153,7 @@ class ObjectReview:
     taken_over_from: str = ""
     """The hand-written Application that rendered `old`, if the change adds the object to a fleet."""
     removal: Removal | None = None
-    """The outcome of a removal, if the sync policy of the user's own Application decides it."""
+    """Set if the object is removed."""
     sync_note: SyncNote | None = None
     rotated_fields: frozenset[KeyPath] = frozenset()
     """The fields that get a new random value."""
@@ -171,11 +172,9 @@ class ObjectReview:
             id(self.old),
             id(self.new),
             bool(self.application),
-            self.no_longer_synced,
             self.applied_manually,
             self.is_optional,
             self.client_side_apply,
-            self.unprunable,
             self.built_in,
             self.layers,
             self.new_application,
@@ -224,6 +223,10 @@ class ObjectReview:
     def updated(self) -> bool:
         """Whether the object exists before and after the change."""
         return self.old is not None and self.new is not None
+
+    @property
+    def no_longer_synced(self) -> bool:
+        return self.removal is ORPHANED
 
     @property
     def moves(self) -> bool:
@@ -388,6 +391,14 @@ class Report:
     """Lines for the settings file, with which more of the change could be evaluated."""
     location_noun: str = "Region"
     """What the clusters of the verdicts are called."""
+
+    def extended(self, *parts: Report) -> Report:
+        """Return the report with the entries of other reports. It still describes the same comparison."""
+        merged: dict[str, Any] = {}
+        for name in (each.name for each in fields(self) if each.default == ()):
+            merged[name] = [entry for report in (self, *parts) for entry in getattr(report, name)]
+        settings = "".join(report.suggested_settings for report in (self, *parts))
+        return replace(self, **merged, suggested_settings=settings)
 
     def fails(self, min_severity: Severity) -> bool:
         """Return whether `--fail-on` with this severity rejects the change."""

@@ -42,6 +42,12 @@ class RegionObjects:
         self.of_kind = cache(read)
         self._by_target: dict[tuple[str, str], dict[str, list[Manifest]]] = {}
 
+    @classmethod
+    def of(cls, manifests: Iterable[Manifest], **options: Any) -> RegionObjects:
+        """Return a region whose objects are already in memory."""
+        by_kind = group_by(manifests, lambda manifest: manifest["kind"])
+        return cls(lambda kind: by_kind.get(kind, ()), by_kind.keys, **options)
+
     def referring(self, kind: str, field: str, namespace: Any, name: Any) -> Sequence[Manifest]:
         """Return the objects of a kind in a namespace whose reference at `field` has this name."""
 

@@ -1,10 +1,14 @@
 """Regions share effects and risks only if everything that decides them is equal."""
 
-from dataclasses import replace
+import json
 
-from charts_py.contract.manifest import ObjectId
-from charts_py.review.model import Effect, ObjectReview, Removal
+from charts_py.contract.argocd.application import ArgoApplication
+from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
+from charts_py.review.fleet.files import review_files
+from charts_py.review.model import Effect
+from charts_py.review.pairing import ClusterObject, pair_objects
 from charts_py.review.review import judge_objects
+from charts_py.review.sync import Fate, review_pairs
 from tests.fakes.reviewed_change import manifest, verdicts, workload
 
 DEV, PRODUCTION = "dev/one/app", "production/one/app"
@@ -33,12 +37,18 @@ def test_restart_uses_the_autoscaler_of_each_region():
 
 def test_removal_follows_the_sync_policy_of_each_cluster():
     claim = manifest("PersistentVolumeClaim", "orders")
-    kept = ObjectReview(
-        cluster="dev", object=ObjectId.of(claim), old=claim, new=None, removal=Removal(Effect.LEFT)
-    )
-    pruned = replace(kept, cluster="production", removal=Removal(Effect.PRUNED))
-    results = judge_objects((review, "claim.yaml", "") for review in (kept, pruned))
+    old = [ClusterObject(cluster=name, manifest=claim, path="claim.yaml") for name in ("dev", "production")]
+    fates = {"dev": Fate(application=ArgoApplication(manifest={})), "production": Fate()}
+    results = judge_objects(review_pairs(pair_objects(old, []), lambda old, _: fates[old.cluster]))
     assert {each.clusters: each.effect for each in results} == {
         ("dev",): Effect.LEFT,
         ("production",): Effect.PRUNED,
     }
+
+
+def test_equal_objects_of_two_regional_argo_cd_instances_share_a_verdict_with_both_files(tmp_path):
+    paths = tuple(f"argocd/lab/{region}/core/settings.yaml" for region in ("east", "west"))
+    content = json.dumps(manifest("ConfigMap", "settings")).encode()
+    files = [ChangedFile(path=path, old=None, new=content) for path in paths]
+    (verdict,) = review_files(files, WorkingTree(tmp_path))
+    assert verdict.files == paths

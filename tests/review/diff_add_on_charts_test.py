@@ -88,6 +88,7 @@ def fleet(tmp_path, monkeypatch):
         server.add_chart(add_on_chart("1.21.1", "ClusterIP", CRD))
         server.add_chart(add_on_chart("1.21.2", "LoadBalancer"))
         server.add_chart(add_on_chart("1.21.3", "ClusterIP", '{{ fail "set an issuer" }}'))
+        server.add_chart(add_on_chart("1.21.4", "ClusterIP"))
         (tmp_path / "fleet").mkdir()
         created = SmallFleet.create(tmp_path / "fleet")
         add_on = f"  addOns: {{certManager: {{version: 1.21.1, repository: '{server.url}/charts'}}}}\n"
@@ -131,10 +132,17 @@ def test_a_new_region_repeats_only_the_charts_that_differ_from_the_other_regions
     assert (service["effect"], service["clusters"]) == ("created", ["lab/south"])
 
 
-def test_a_cached_chart_that_fails_to_render_fails_the_check(fleet):
+def test_a_chart_that_fails_to_render_is_refused_and_its_repair_passes(fleet):
     fleet.change(FLEET, "version: 1.21.1", "version: 1.21.3")
     fleet.set_objects()
-    assert "set an issuer" in fleet.report("--fetch", code=1)["not_evaluated"][0]["reason"]
+    report = fleet.report("--fetch", code=1)
+    assert (risks(report), report["not_evaluated"]) == ({"danger object-refused"}, [])
+    assert "set an issuer" in report["risks"][0]["consequence"]
+
+    fleet.commit()
+    fleet.change(FLEET, "version: 1.21.3", "version: 1.21.4")
+    fleet.set_objects()
+    assert risks(fleet.report("--fetch", code=0)) == {"warning not-evaluated"}
 
 
 def test_a_chart_that_cannot_be_fetched_fails_unless_it_is_waived(fleet):

@@ -175,7 +175,8 @@ def test_aggregated_cluster_role_leaves_its_rules_to_kubernetes(fleet):
         (None, {"automated": {"enabled": False}}, "patched in place", "waits for argocd app sync --prune"),
         ({"jsonPointers": ["/data"]}, {}, "patched in place", "only a sync for another change"),
         ({"jsonPointers": ["/data/val"]}, {}, "patched in place", ""),
-        ({"jqPathExpressions": [".data"]}, {}, "patched in place", "may skip this change"),
+        ({"jqPathExpressions": [".data"]}, {}, "patched in place", "only a sync for another change"),
+        ({"jqPathExpressions": [".data | keys"]}, {}, "patched in place", "may skip this change"),
         (
             {"jsonPointers": ["/data"]},
             {"syncOptions": ["RespectIgnoreDifferences=true"]},

@@ -121,7 +121,7 @@ def _culprit(result: ApplicationFinding, changed: Mapping[_Key, ObjectReview]) -
 def _deleted_project_risks(placement: ClusterPlacement, review: ObjectReview) -> Iterator[Finding]:
     name = review.object.name
     after = placement.revisions[-1]
-    is_pruned = review.removal is not None and review.removal.effect is Effect.PRUNED
+    is_pruned = review.application and review.removal and review.removal.effect is Effect.PRUNED
     if not is_pruned or name == "default":  # Argo CD creates the default project again.
         return
 

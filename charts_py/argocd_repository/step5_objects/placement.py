@@ -7,7 +7,6 @@ import posixpath
 import re
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
 from itertools import chain
 from typing import Final
 
@@ -30,9 +29,9 @@ from charts_py.argocd_repository.step5_objects.cluster_roots import (
 )
 from charts_py.contract.accessors import mapping
 from charts_py.contract.argocd.application import IN_CLUSTER, ArgoApplication
-from charts_py.contract.argocd.objects import option_values
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
+from charts_py.review.pairing import ClusterObject
 from charts_py.validation.checks.argocd_view import ARGO_GROUP
 
 _UNNAMED_CLUSTER: Final = "unnamed"
@@ -43,25 +42,18 @@ _CLUSTER_SCOPED_NAME: Final = re.compile(r"^Cluster[A-Z]|Clusterwide|Class$|^Pod
 
 
 @dataclass(frozen=True, kw_only=True)
-class PlacedManifest:
-    """An object in one cluster."""
+class PlacedManifest(ClusterObject):
+    """An object in one cluster, with the source that renders it."""
 
-    cluster: str
-    manifest: Manifest
-    """With the namespace that it has in the cluster."""
-    path: str
-    """Its file, or the template, kustomization or Application that it is rendered from."""
+    application: DiscoveredApplication | None = None
+    instance: str = ""
+    """The cluster of the Argo CD instance that manages its Application."""
     document: ObjectDocument
     target: Target | None = None
     """None for an object in a file that no source reads."""
     generated: DiscoveredApplication | None = None
     """Set if the object is an Application that an ApplicationSet generates."""
     in_scope: bool = True
-
-    @property
-    def application(self) -> DiscoveredApplication | None:
-        """None if no Application in the repository syncs the object."""
-        return self.target.application if self.target is not None else None
 
     @property
     def source_paths(self) -> frozenset[str]:
@@ -72,16 +64,14 @@ class PlacedManifest:
         return self.target.inputs.union(*({each.path, *each.inputs} for each in definitions))
 
     @property
-    def is_applied_client_side(self) -> bool:
-        """Whether Argo CD uses client-side apply, with which the API server drops unknown fields."""
-        if self.application is None:
-            return False
-        options = self.application.option_values | option_values(self.manifest)
-        return options.get("ServerSideApply") != "true"
+    def owner_key(self) -> Hashable:
+        if self.application is not None:
+            return self.instance, self.application.identity
+        return self.target and self.target.owner
 
-    @cached_property
-    def identity(self) -> ObjectId:
-        return ObjectId.of(self.manifest)
+    @property
+    def is_synced(self) -> bool:
+        return self.application is not None or self.generated is not None
 
     @property
     def key(self) -> tuple[str, ObjectId]:
@@ -126,9 +116,8 @@ class ClusterPlacement:
 
     def place_untouched(self, targets: Sequence[Target]) -> Iterator[PlacedManifest]:
         """Yield the objects of further sources of the last revision's Applications."""
-        for placed in self._unplaced(self.revisions[-1], targets):
-            if placed.application is not None:
-                yield replace(placed, manifest=self._in_namespace(placed))
+        for placed in self._rendered(self.revisions[-1], targets):
+            yield replace(placed, manifest=self._in_namespace(placed))
 
     def key(self, application: DiscoveredApplication) -> tuple[str, tuple[str, str]]:
         """Return what identifies an Application across revisions."""
@@ -204,6 +193,13 @@ class ClusterPlacement:
 
     def _unplaced(self, revision: RepositoryRevision, targets: Sequence[Target]) -> Iterator[PlacedManifest]:
         """Yield the objects as they are written. Those without an Application have no cluster yet."""
+        yield from self._rendered(revision, targets)
+        for path in self.loose_paths(revision):
+            for document in revision.contents.file(path).documents:
+                if not document.is_template:
+                    yield PlacedManifest(cluster="", manifest=document.manifest, path=path, document=document)
+
+    def _rendered(self, revision: RepositoryRevision, targets: Sequence[Target]) -> Iterator[PlacedManifest]:
         seen = set()
         # A copy of an Application, such as one for bootstrapping, yields to the one that Argo CD syncs.
         for target in sorted(targets, key=lambda each: len(each.lineage) < 2):
@@ -212,19 +208,21 @@ class ClusterPlacement:
                 continue
             seen.add((cluster, target.owner, target.request_key))
             is_in_scope = revision.in_scope(target)
-            for path, document in revision.reader.output(target).objects:
+            application, output = target.application, revision.reader.output(target)
+            for path, document in output.objects:
                 yield PlacedManifest(
                     cluster=cluster,
                     manifest=document.manifest,
                     path=path or revision.file_of(target),
                     document=document,
                     target=target,
+                    application=application,
+                    owner=application.name if application else "",
+                    instance=self.instance_of(application) if application else "",
+                    # Argo CD does not sync a root chart, and Helm itself can look up the live values.
+                    random_fields=output.random_fields if target.installation is None else (),
                     in_scope=is_in_scope or revision.contents.in_scope(path),
                 )
-        for path in self.loose_paths(revision):
-            for document in revision.contents.file(path).documents:
-                if not document.is_template:
-                    yield PlacedManifest(cluster="", manifest=document.manifest, path=path, document=document)
 
     def cluster_of_target(self, target: Target) -> str:
         if target.application is not None:

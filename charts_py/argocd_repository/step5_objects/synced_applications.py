@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
 from functools import cached_property, partial
 
 from charts_py.argocd_repository.step3_applications.applications import DiscoveredApplication
 from charts_py.argocd_repository.step4_sources.targets import Target
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement
-from charts_py.contract.manifest import Manifest
-from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
 from charts_py.review.region_objects import SyncedApplication
 
 
@@ -28,10 +25,8 @@ class SyncedApplications:
         # Applications of one name that disagree about their options prove nothing.
         if not matches or any(each.sync_options != matches[0].sync_options for each in matches):
             return None
-        application = matches[0]
-        return SyncedApplication(
-            application, partial(self._objects, targets[application], application.namespace)
-        )
+        place = partial(self._placement.place_untouched, targets[matches[0]])
+        return SyncedApplication(matches[0], lambda: (placed.manifest for placed in place()))
 
     @cached_property
     def _targets_by_name(self) -> dict[str, dict[DiscoveredApplication, list[Target]]]:
@@ -40,10 +35,3 @@ class SyncedApplications:
             if application := target.application:
                 index.setdefault(application.name, {}).setdefault(application, []).append(target)
         return index
-
-    def _objects(self, targets: Sequence[Target], namespace: str) -> Iterator[Manifest]:
-        for target in targets:
-            manifests = [each.document.manifest for each in self._revision.reader.output(target).objects]
-            cluster_scoped = cluster_scoped_kinds(manifests)
-            for manifest in manifests:
-                yield apply_default_namespace(manifest, namespace, cluster_scoped)

@@ -21,10 +21,13 @@ class Outcome(NamedTuple):
     needs_confirmation: bool = False
 
 
-def after_removal(manifest: Manifest, application: ArgoApplication | None = None) -> Outcome:
+def after_removal(
+    manifest: Manifest, application: ArgoApplication | None = None, *, is_pruned_manually: bool = False
+) -> Outcome:
     """Return what a sync does with an object that the Application's sources no longer contain.
 
-    An unknown Application is assumed to prune automatically, and to track CRDs.
+    An unknown Application is assumed to prune automatically, and to track CRDs. `is_pruned_manually` means
+    that a manual sync of this Application is known to prune.
     """
     if objects.is_hook(manifest):
         return Outcome(False, "Argo CD no longer runs this hook, and it does not prune hooks")
@@ -35,7 +38,7 @@ def after_removal(manifest: Manifest, application: ArgoApplication | None = None
         return Outcome(
             False, "it has Prune=false, but a cluster that has not synced that option yet prunes it"
         )
-    if application is not None and not application.automates("prune"):
+    if application is not None and not (application.automates("prune") or is_pruned_manually):
         name = application.description
         return Outcome(
             False, f"{name} does not prune automatically, so it remains until you sync with pruning"

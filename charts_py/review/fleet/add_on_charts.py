@@ -10,8 +10,8 @@ from typing import Final, NamedTuple
 
 from charts_py.contract.accessors import identify, text
 from charts_py.contract.argocd import objects as argo
-from charts_py.contract.argocd import pruning
 from charts_py.contract.argocd.application import ArgoApplication
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
@@ -20,19 +20,20 @@ from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_ki
 from charts_py.fleet.raw_file import RawFleetFile, kubernetes_version, read_waiver
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.inputs.git import find_git_root
-from charts_py.inputs.positions import KeyPath
 from charts_py.renderers.cache import Cache
-from charts_py.renderers.errors import FETCH_REMEDY, BrokenSourceError, NotRenderedError
+from charts_py.renderers.errors import FETCH_REMEDY, NotRenderedError
 from charts_py.renderers.objects import Rendering
 from charts_py.renderers.parallel import Once
 from charts_py.renderers.repository import NO_FILES, Repository
 from charts_py.renderers.source import Request
+from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.fleet.chart_changes import ChartChange, chart_changes, chart_of, region_of
-from charts_py.review.fleet.region_charts import RegionCharts
-from charts_py.review.model import Effect, NotEvaluated, ObjectReview, Removal, Report, Verdict
-from charts_py.review.region_objects import RegionObjects
-from charts_py.review.review import VersionPairs, judge_objects
-from charts_py.review.rotations import rotated_fields, with_previous_values
+from charts_py.review.model import NotEvaluated, Report, Verdict
+from charts_py.review.pairing import ClusterObject, pair_objects
+from charts_py.review.region_objects import RegionObjects, SyncedApplication
+from charts_py.review.review import is_reported, judge_objects
+from charts_py.review.rules.applications import broken_source_risk, repaired_source_risk
+from charts_py.review.sync import ChangedObject, Fate, review_pairs
 from charts_py.review.unused_inputs.check import UnusedInputs, find_unused_inputs
 from charts_py.review.unused_inputs.model import SourceChange, SourceVersion
 from charts_py.validation.schemas.served_apis import ADD_ON_PROJECTS, kind_apis
@@ -43,12 +44,6 @@ _FETCH_ADVICE: Final = "To include them, run novacron diff --fetch."
 class _RenderedChart(NamedTuple):
     objects: dict[ObjectId, Manifest]
     rendering: Rendering
-
-
-class _ChangedObject(NamedTuple):
-    review: ObjectReview
-    file: str
-    fingerprint: str
 
 
 def review_charts(
@@ -62,7 +57,7 @@ def review_charts(
 ) -> Report:
     """Render both versions of each chart, and return `verdicts` followed by those for its objects.
 
-    A chart that fails to render is not evaluated. An unavailable chart gets only a note without `fetch`.
+    Without `fetch`, an unavailable chart gets only a note.
 
     Args:
         files: The changed files of `argocd/`.
@@ -93,50 +88,58 @@ class _ChartReviewer:
         self._verdicts = verdicts
         self._fetch = fetch
 
-        self._pairs = VersionPairs()
         self._renderings: Once[_RenderedChart] = Once()
         self._value_checks: Once[UnusedInputs] = Once()
 
-        self._regions: dict[str, RegionCharts] = {}
-        self._reviews: list[_ChangedObject] = []
-        self._causes: dict[tuple[str, ObjectId], tuple[str, ...]] = {}
+        self._old: list[ClusterObject] = []
+        self._new: list[ClusterObject] = []
+        self._applications: dict[str, dict[str, SyncedApplication]] = {}
+        """By region and name."""
+        self._kubernetes: dict[str, str] = {}
+        self._risks: list[Finding] = []
         self._unused_by_application: dict[ObjectId, UnusedInputs] = {}
         self._not_evaluated: list[NotEvaluated] = []
         self._unavailable_by_advice: dict[str, set[str]] = {}
 
     def add(self, change: ChartChange, fleet: RawFleetFile | None) -> None:
         kubernetes = kubernetes_version(fleet.root.value if fleet else {}, region_of(change.new).region)
+        new = None
         try:
-            old = self._objects_of(change.old, kubernetes)
             new = self._objects_of(change.new, kubernetes)
+            old = self._objects_of(change.old, kubernetes)
         except NotRenderedError as error:
-            self._record_failure(change, fleet, error)
+            self._record_failure(change, fleet, error, is_at_base=new is not None)
             return
 
-        application = ObjectId.of(change.new)
-        self._unused_by_application[application] = self._check_values(change, kubernetes)
+        self._unused_by_application[ObjectId.of(change.new)] = self._check_values(change, kubernetes)
+        cluster, application = "/".join(region_of(change.new)), ArgoApplication(manifest=change.new)
+        synced = SyncedApplication(application, new.objects.values)
+        self._applications.setdefault(cluster, {})[application.name] = synced
+        self._kubernetes[cluster] = kubernetes
 
-        region = self._region_charts("/".join(region_of(change.new)), kubernetes)
-        region.add(ArgoApplication(manifest=change.new), new.objects.values())
-
-        causes = next((verdict.causes for verdict in self._verdicts if verdict.object == application), ())
-        for changed in _object_reviews(change, old, new, self._pairs, region.objects):
-            self._reviews.append(changed)
-            self._causes[changed.review.cluster, changed.review.object] = causes
+        for objects, chart, definition in ((self._old, old, change.old), (self._new, new, change.new)):
+            for manifest in chart.objects.values():
+                placed = ClusterObject(
+                    cluster=cluster,
+                    manifest=manifest,
+                    path=change.file,
+                    application=ArgoApplication(manifest=definition or {}),
+                    owner=application.name,
+                    random_fields=chart.rendering.random_fields,
+                    built_in=not old.objects,  # The fleet file asks for everything in a new add-on.
+                )
+                objects.append(placed)
 
     def report(self) -> Report:
         verdicts = []
         for verdict in self._verdicts:
             verdicts.append(_with_unused_values(verdict, self._unused_by_application.get(verdict.object)))
-        verdicts += self._object_verdicts()
-        return Report(verdicts=verdicts, not_evaluated=self._not_evaluated, notes=list(self._notes()))
-
-    def _region_charts(self, cluster: str, kubernetes: str) -> RegionCharts:
-        if cluster not in self._regions:
-            in_region = [verdict for verdict in self._verdicts if cluster in verdict.clusters]
-            added = [verdict.new for verdict in in_region if verdict.new and not verdict.old]
-            self._regions[cluster] = RegionCharts(kubernetes, added)
-        return self._regions[cluster]
+        return Report(
+            verdicts=[*verdicts, *judge_objects(self._changed_objects())],
+            not_evaluated=self._not_evaluated,
+            risks=list(dict.fromkeys(self._risks)),
+            notes=list(self._notes()),
+        )
 
     def _objects_of(self, application: Manifest | None, kubernetes: str) -> _RenderedChart:
         key = repr((chart_of(application), kubernetes))
@@ -160,27 +163,59 @@ class _ChartReviewer:
         return find_unused_inputs([source_change.with_output(before.rendering, after.rendering)])
 
     def _record_failure(
-        self, change: ChartChange, fleet: RawFleetFile | None, error: NotRenderedError
+        self, change: ChartChange, fleet: RawFleetFile | None, error: NotRenderedError, *, is_at_base: bool
     ) -> None:
         application = change.new if chart_of(change.new) else change.old
         chart = text(application, "spec", "source", "chart")
+        reason, remedy = error.clauses()
 
-        is_required = self._fetch and not _is_waived(chart, fleet)
-        if is_required or isinstance(error, BrokenSourceError):
-            self._not_evaluated.append(_not_evaluated(change, chart, error))
+        if error.is_broken and not is_at_base:
+            self._risks.append(broken_source_risk(f"the chart {chart}", reason, remedy))
+        elif error.is_broken and application is change.new:
+            self._risks.append(repaired_source_risk(f"the chart {chart}"))
+        elif (self._fetch or error.is_broken) and not _is_waived(chart, fleet):
+            remedy += (
+                f". To accept that, waive the rule not-evaluated for the object {chart} in the fleet file"
+            )
+            name = ObjectId.of(change.new).name
+            self._not_evaluated.append(
+                NotEvaluated(file=change.file, application=name, reason=reason, remedy=remedy)
+            )
         else:
             advice = _FETCH_ADVICE if error.remedy == FETCH_REMEDY else str(error)
             self._unavailable_by_advice.setdefault(advice, set()).add(chart)
 
-    def _object_verdicts(self) -> Iterator[Verdict]:
-        for verdict in judge_objects(self._reviews):
-            causes: list[str] = []
-            for cluster in verdict.clusters:
-                causes += self._causes[cluster, verdict.object]
+    def _changed_objects(self) -> Iterator[ChangedObject[ClusterObject]]:
+        causes = {verdict.object: verdict.causes for verdict in reversed(self._verdicts)}
+        regions = {cluster: self._region_objects(cluster) for cluster in self._applications}
+        for changed in filter(is_reported, review_pairs(pair_objects(self._old, self._new), self._fate_of)):
+            latest = changed.pair.latest
+            application = self._applications[latest.cluster][latest.owner].definition
+            yield replace(
+                changed.with_facts(
+                    argocd_cluster=application.destination, region_objects=regions[latest.cluster]
+                ),
+                causes=causes.get(ObjectId.of(application.manifest), ()),
+                disproved=RiskRule.SECRET_IN_GIT,  # The chart creates its Secrets, so they are not in Git.
+            )
 
-            # The chart creates these Secrets, so they are not in the repository.
-            risks = tuple(risk for risk in verdict.risks if risk.rule is not RiskRule.SECRET_IN_GIT)
-            yield replace(verdict, risks=risks, causes=tuple(dict.fromkeys(causes)))
+    def _fate_of(self, old: ClusterObject, new: ClusterObject | None) -> Fate:
+        return Fate(application=self._applications[old.cluster][old.owner].definition)
+
+    def _region_objects(self, cluster: str) -> RegionObjects:
+        """Return a region's changed charts, with its new generated objects, which can replace theirs."""
+        in_region = [verdict for verdict in self._verdicts if cluster in verdict.clusters]
+        manifests = [verdict.new for verdict in in_region if verdict.new and not verdict.old]
+        for application in self._applications[cluster].values():
+            manifests += application.read_objects()
+
+        # The region's own manifests and its unchanged charts can provide what a chart newly refers to.
+        namespaces = {"", *(text(manifest, "metadata", "namespace") for manifest in manifests)}
+        context = ValidationContext(schema_version=self._kubernetes[cluster], unread_namespaces=namespaces)
+        find = self._applications[cluster].get
+        return RegionObjects.of(
+            manifests, application=find, validation_context=lambda: context, is_complete=False
+        )
 
     def _notes(self) -> Iterator[str]:
         for advice, charts in self._unavailable_by_advice.items():
@@ -194,14 +229,6 @@ def _is_waived(chart: str, fleet: RawFleetFile | None) -> bool:
         return False
     waivers = map(read_waiver, fleet.waivers)
     return find_waiver(waivers, RiskRule.NOT_EVALUATED, chart, today=utc_today()) is not None
-
-
-def _not_evaluated(change: ChartChange, chart: str, error: NotRenderedError) -> NotEvaluated:
-    reason, remedy = error.clauses()
-    if not isinstance(error, BrokenSourceError):
-        remedy += f". To accept that, waive the rule not-evaluated for the object {chart} in the fleet file"
-    application = ObjectId.of(change.new).name
-    return NotEvaluated(file=change.file, application=application, reason=reason, remedy=remedy)
 
 
 def _with_unused_values(verdict: Verdict, unused: UnusedInputs | None) -> Verdict:
@@ -237,44 +264,3 @@ def _render(repository: Repository, application: Manifest | None, kubernetes: st
     ]
     objects = {ObjectId.of(manifest): manifest for manifest in placed if not argo.is_skipped(manifest)}
     return _RenderedChart(objects, rendering)
-
-
-def _object_reviews(
-    change: ChartChange,
-    before: _RenderedChart,
-    after: _RenderedChart,
-    pairs: VersionPairs,
-    region_objects: RegionObjects,
-) -> Iterator[_ChangedObject]:
-    application = ArgoApplication(manifest=change.new)
-    old, new = before.objects, after.objects
-    random_fields = frozenset(before.rendering.random_fields).intersection(after.rendering.random_fields)
-    for identity in new | old:
-        previous = old.get(identity)
-        rotated: frozenset[KeyPath] = frozenset()
-        if previous is not None and identity in new:
-            rotated = rotated_fields(previous, random_fields, application)
-            previous = with_previous_values(previous, rotated)
-        if previous == new.get(identity):
-            continue
-
-        pair = pairs.compare(previous, new.get(identity))
-        removal = None
-        if identity not in new:
-            outcome = pruning.after_removal(old[identity], application)
-            removal = Removal(Effect.PRUNED if outcome.deleted else Effect.LEFT, outcome.reason)
-        review = ObjectReview(
-            cluster="/".join(region_of(change.new)),
-            argocd_cluster=application.destination,
-            object=identity,
-            old=pair.old,
-            new=pair.new,
-            changes=pair.changes,
-            application=application.name,
-            region_objects=region_objects,
-            removal=removal,
-            rotated_fields=rotated,
-            # The fleet file asks for everything in a new add-on.
-            built_in=not old,
-        )
-        yield _ChangedObject(review, change.file, pair.fingerprint)

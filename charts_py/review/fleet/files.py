@@ -27,7 +27,10 @@ from charts_py.contract.risks import RiskRule
 from charts_py.generated_files.argocd_files import argocd_objects, is_rollout_file
 from charts_py.generated_files.destinations import (
     Destinations,
+    Revision,
     TargetCluster,
+    is_applied_manually,
+    is_optional_file,
     layer_of_regional_argocd,
 )
 from charts_py.generated_files.git_tree import ChangedFile
@@ -36,13 +39,14 @@ from charts_py.output.file_names import identity_of_file
 from charts_py.output.index import INDEX_NAME
 from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.fleet.known_risks import KnownRisks
-from charts_py.review.fleet.locations import ChangedObject, Locator, ObjectInFile, ObjectKey, region_of
-from charts_py.review.fleet.sync_notes import sync_note
+from charts_py.review.fleet.locations import FleetObject, Moves, region_of
 from charts_py.review.fleet.takeovers import LiveKey, Takeover
-from charts_py.review.model import ManifestLookup, ObjectReview, OtherFile, Verdict
+from charts_py.review.model import ManifestLookup, OtherFile, Verdict
+from charts_py.review.pairing import Pair, pair_objects
 from charts_py.review.redact import redacted
 from charts_py.review.region_objects import RegionObjects, SyncedApplication
-from charts_py.review.review import VersionPairs, judge_objects
+from charts_py.review.review import is_reported, judge_objects
+from charts_py.review.sync import ChangedObject, review_pairs
 from charts_py.review.unified_diff import Line, text_diff
 
 _Contexts = Callable[[Sequence[str]], ValidationContext | None]
@@ -79,15 +83,12 @@ def review_files(
     Raises:
         UserError: A manifest file contains something other than manifests.
     """
-    change = _FleetChange(
-        list(files),
-        lookup,
-        destinations or Destinations(),
-        takeovers or {},
-        contexts,
-        files_in_git=files_in_git,
-    )
-    return judge_objects(change.reviews(), lookup)
+    files, destinations = list(files), destinations or Destinations()
+    known_risks = KnownRisks(files, lookup, destinations, files_in_git)
+    change = _FleetChange(files, lookup, destinations, takeovers or {}, contexts)
+    reviews = review_pairs(change.pairs(), change.moves.fate_of)
+    located = (known_risks.added_to(change.with_location(changed)) for changed in reviews)
+    return judge_objects(filter(is_reported, located), lookup)
 
 
 def other_files(files: Iterable[ChangedFile], verdicts: Iterable[Verdict]) -> list[OtherFile]:
@@ -112,13 +113,6 @@ def _redacted_diff(file: ChangedFile) -> tuple[Line, ...]:
     return text_diff(text(old, "text"), text(new, "text"))
 
 
-class _ReviewInFile(NamedTuple):
-    review: ObjectReview
-    path: str
-    fingerprint: str
-    """See `VersionPair.fingerprint`."""
-
-
 class _FleetChange:
     """The objects of the changed files, before and after the change."""
 
@@ -129,82 +123,64 @@ class _FleetChange:
         destinations: Destinations,
         takeovers: Mapping[LiveKey, Takeover],
         contexts: _Contexts,
-        *,
-        files_in_git: Sequence[ChangedFile] | None,
     ) -> None:
         self._lookup = lookup
         self._destinations = destinations
-        self._takeovers = takeovers
-        self._known_risks = KnownRisks(files, lookup, destinations, files_in_git)
         self._edited_paths = {file.path for file in files if file.old != file.new}
-        self._pairs = VersionPairs()
         self._objects_of_regions = cache(partial(_objects_of_regions, lookup, destinations, contexts))
 
-        self._old: dict[ObjectKey, ObjectInFile] = {}
-        self._new: dict[ObjectKey, ObjectInFile] = {}
+        self._old: list[FleetObject] = []
+        self._new: list[FleetObject] = []
         for file in files:
             if is_manifest_file(file.path) or is_rollout_file(file.path):
                 self._add_file(file)
-
-        # These objects have a risk even if their own files are unchanged.
-        self._unguarded = self._find_unguarded_objects(files)
-        for key, entry in self._unguarded.items():
-            if key not in self._old and key not in self._new:
-                self._old[key] = self._new[key] = entry
-
-        self._locator = Locator(
+        self.moves = Moves(
             destinations=destinations,
-            old_layers={containing_layer_directory(entry.path) for entry in self._old.values()},
+            old_layers={each.layer for each in self._old},
             moved_copies={file.path for file in files if file.new is not None and is_moved_copy(file.path)},
         )
+        self._unguarded = {each.key: each for each in self._unguarded_objects(files)}
 
-    def reviews(self) -> Iterator[_ReviewInFile]:
-        for key in self._new | self._old:
-            entry = self._review(ChangedObject(key, self._old.get(key), self._new.get(key)))
-            if _is_reported(entry.review):
-                yield entry
+        existing = {each.key for each in self._old}
+        self._takeovers = {}
+        for added in self._new:
+            takeover = takeovers.get((added.argocd_cluster, added.identity))
+            if takeover is not None and added.key not in existing:
+                self._takeovers[added.key] = takeover
+                if takeover.manifest is not None:
+                    self._old.append(replace(added, manifest=takeover.manifest, path=""))
 
-    def _review(self, changed: ChangedObject) -> _ReviewInFile:
-        path = changed.latest.path
-        old = changed.old.manifest if changed.old else None
-        new = changed.new.manifest if changed.new else None
-        takeover = self._takeover(changed)
-        if takeover is not None:
-            old = takeover.manifest
+    def pairs(self) -> list[Pair[FleetObject]]:
+        pairs = list(pair_objects(self._old, self._new))
+        paired = {pair.latest.key for pair in pairs}
+        # These objects have a risk even if their own files are unchanged.
+        return pairs + [Pair(each, each) for key, each in self._unguarded.items() if key not in paired]
 
-        pair = self._pairs.compare(old, new)
-        review = self._locator.locate(changed)(
-            old=pair.old,
-            new=pair.new,
-            changes=pair.changes,
-            taken_over_from=takeover.application if takeover and old else "",
-            shares_cluster=changed.key.target in self._destinations.shared_clusters,
-            region_objects=self._cluster_objects(changed.key.target, path),
-            exists_in_other_region=partial(self._exists_in_other_region, path),
-        )
-        review = self._with_sync_note(review, path)
-
-        risks = self._known_risks.of(review, path)
-        if takeover is not None:
-            risks += takeover.risks
-        if new is not None and changed.key in self._unguarded:
+    def with_location(self, changed: ChangedObject[FleetObject]) -> ChangedObject[FleetObject]:
+        """Add the facts that follow from the object's place in the fleet."""
+        pair, latest = changed.pair, changed.pair.latest
+        takeover = self._takeovers.get(latest.key)
+        risks = takeover.risks if takeover else ()
+        if pair.new is not None and latest.key in self._unguarded:
             risks += (_COPY_DROPPED,)
-        if risks:
-            review = replace(review, known_risks=risks)
-        return _ReviewInFile(review, path, pair.fingerprint)
 
-    def _takeover(self, changed: ChangedObject) -> Takeover | None:
-        target, identity = changed.key
-        if changed.old is None and isinstance(target, TargetCluster):
-            return self._takeovers.get((target.cluster, identity))
-        return None
-
-    def _with_sync_note(self, review: ObjectReview, path: str) -> ObjectReview:
-        application = self._destinations.after.deployed.application_of(path)
-        if application is None or application.definition is None:
-            return review
-        note = sync_note(review, application.definition)
-        return replace(review, sync_note=note) if note else review
+        new_application = changed.review.new_application
+        if new_application and pair.old and pair.old.cluster != latest.cluster:
+            new_application = f"{latest.cluster}/{new_application}"
+        return changed.with_facts(
+            *risks,
+            application=latest.directory,
+            new_application=new_application,
+            argocd_cluster=latest.argocd_cluster,
+            applied_manually=is_applied_manually(latest.path),
+            is_optional=is_optional_file(latest.path),
+            other_cluster=self.moves.other_cluster(pair),
+            previous_region=self.moves.previous_region(pair),
+            taken_over_from=takeover.application if takeover and pair.old else "",
+            shares_cluster=latest.target in self._destinations.shared_clusters,
+            region_objects=self._cluster_objects(latest.target, latest.path),
+            exists_in_other_region=partial(self._exists_in_other_region, latest.path),
+        )
 
     def _cluster_objects(self, target: TargetCluster | str, path: str) -> RegionObjects:
         """Return the objects of a file's region, and those of other environments in the same cluster."""
@@ -225,21 +201,17 @@ class _FleetChange:
             )
 
         targets = _targets(file.path, self._destinations)
-        if targets.old is not None:
-            self._old |= _by_key(targets.old, file.path, old_objects)
-        if targets.new is not None:
-            self._new |= _by_key(targets.new, file.path, new_objects)
+        self._old += _placed(old_objects, file.path, targets.old, self._destinations.before)
+        self._new += _placed(new_objects, file.path, targets.new, self._destinations.after)
 
-    def _find_unguarded_objects(self, files: Sequence[ChangedFile]) -> dict[ObjectKey, ObjectInFile]:
-        """Return each moved object that loses the copy that keeps its old Application from pruning it."""
+    def _unguarded_objects(self, files: Sequence[ChangedFile]) -> Iterator[FleetObject]:
+        """Yield each moved object that loses the copy that keeps its old Application from pruning it."""
         dropped_copies = [file.path for file in files if file.new is None and is_moved_copy(file.path)]
         if not dropped_copies:
-            return {}
+            return
 
         directory_of = self._destinations.after.deployed.directory_of
         rewritten = {(directory_of(file.path), identity_of_file(file.path)) for file in files if file.new}
-
-        unguarded = {}
         for path in dropped_copies:
             identity = identity_of_file(path)
             target = self._destinations.new(containing_layer_directory(path) or "")
@@ -248,17 +220,7 @@ class _FleetChange:
                 continue
             for manifest in self._cluster_objects(target, path).of_kind(identity.kind):
                 if ObjectId.of(manifest) == identity:
-                    unguarded[ObjectKey(target, identity)] = ObjectInFile(path, manifest)
-        return unguarded
-
-
-def _is_reported(review: ObjectReview) -> bool:
-    """Return False for an object that only its file's formatting or path distinguishes from the old one."""
-    if not review.updated or review.changes or review.known_risks:
-        return True
-    if review.taken_over_from or review.layers or review.new_application:
-        return True
-    return bool(review.previous_region) and review.has_volumes
+                    yield FleetObject.of(manifest, path, target, self._destinations.after)
 
 
 def _objects_of_regions(
@@ -306,13 +268,14 @@ def _parse(path: str, content: bytes | None) -> Mapping[ObjectId, Manifest] | No
     return parse_objects(content)
 
 
-def _by_key(
-    target: TargetCluster | str, path: str, manifests: Mapping[ObjectId, Manifest]
-) -> dict[ObjectKey, ObjectInFile]:
-    return {
-        ObjectKey(target, identity): ObjectInFile(path, _without_application_name(manifest))
-        for identity, manifest in manifests.items()
-    }
+def _placed(
+    manifests: Mapping[ObjectId, Manifest], path: str, target: TargetCluster | str | None, revision: Revision
+) -> list[FleetObject]:
+    if target is None:
+        return []
+    return [
+        FleetObject.of(_without_application_name(each), path, target, revision) for each in manifests.values()
+    ]
 
 
 def _without_application_name(manifest: Manifest) -> Manifest:

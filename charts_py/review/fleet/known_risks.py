@@ -15,7 +15,9 @@ from charts_py.resources.argocd.deployed import ADOPTED
 from charts_py.review.fleet.teams.boundaries import TeamBoundaries
 from charts_py.review.fleet.teams.routes import ROUTE_KINDS
 from charts_py.review.model import APPLICATION, PROJECT, ManifestLookup, ObjectReview
+from charts_py.review.pairing import ClusterObject, Pair
 from charts_py.review.rules import applications
+from charts_py.review.sync import ChangedObject
 
 
 class KnownRisks:
@@ -33,7 +35,12 @@ class KnownRisks:
         self._before, self._after = destinations.before, destinations.after
         self._teams = TeamBoundaries(files if files_in_git is None else files_in_git, lookup, destinations)
 
-    def of(self, review: ObjectReview, path: str) -> tuple[Finding, ...]:
+    def added_to(self, changed: ChangedObject[ClusterObject]) -> ChangedObject[ClusterObject]:
+        risks = self._of(changed.review, changed.pair)
+        return changed.with_facts(*risks) if risks else changed
+
+    def _of(self, review: ObjectReview, pair: Pair[ClusterObject]) -> tuple[Finding, ...]:
+        path = pair.latest.path
         if review.no_longer_synced or review.applied_manually:
             return ()
         if review.built_in and review.is_a(APPLICATION):
@@ -47,12 +54,8 @@ class KnownRisks:
                 return applications.delete_hook_risks(add_ons.delete_hooks(review.old))
         elif review.built_in and review.is_a(PROJECT):
             return self._teams.of_project(review, path)
-        elif (
-            review.new is None and self._after.deployed.directory_of(path) in self._after.emptied_applications
-        ):
-            return applications.emptied_risks(review)
         elif review.is_a(*ROUTE_KINDS):
-            return self._teams.of_route(review, path)
+            return self._teams.of_route(review, pair)
         return ()
 
     def _is_replaced(self, directory: str) -> bool:

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass
-from functools import partial
-from typing import NamedTuple
+from typing import Final
 
 from charts_py.contract import names
-from charts_py.contract.argocd import objects as argo
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.repository import (
     GENERATED,
@@ -18,61 +16,61 @@ from charts_py.contract.repository import (
     moved_copy_path,
     path_in_region,
 )
-from charts_py.generated_files.destinations import (
-    Destinations,
-    TargetCluster,
-    is_applied_manually,
-    is_optional_file,
-)
-from charts_py.review.model import ObjectReview
+from charts_py.generated_files.destinations import Destinations, Revision, TargetCluster
+from charts_py.review.model import ORPHANED
+from charts_py.review.pairing import ClusterObject, Pair
+from charts_py.review.sync import Fate
 
-
-class ObjectKey(NamedTuple):
-    """An object in its cluster."""
-
-    target: TargetCluster | str
-    """In place of a cluster, the hub has `ARGOCD`."""
-    identity: ObjectId
-
-
-class ObjectInFile(NamedTuple):
-    path: str
-    manifest: Manifest
-
-
-class ChangedObject(NamedTuple):
-    """An object in a changed file. `old` or `new` is None if the object is added or removed."""
-
-    key: ObjectKey
-    old: ObjectInFile | None
-    new: ObjectInFile | None
-
-    @property
-    def latest(self) -> ObjectInFile:
-        entry = self.new or self.old
-        assert entry is not None
-        return entry
-
-    @property
-    def argocd_cluster(self) -> str:
-        """The name of the object's cluster in Argo CD, or "" for one of Argo CD's own objects."""
-        target = self.key.target
-        if isinstance(target, TargetCluster) and containing_layer_directory(self.latest.path):
-            return target.cluster
-        return ""
-
-
-class _Handover(NamedTuple):
-    """How an object that stays in its cluster changes its owner. `ObjectReview` describes the fields."""
-
-    previous_region: str = ""
-    new_application: str = ""
-    layers: tuple[str, str] | None = None
+_UNPRUNABLE: Final = "its AppProject no longer allows it, so Argo CD cannot prune it; delete it manually"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Locator:
-    """Locates the objects of one change."""
+class FleetObject(ClusterObject):
+    """An object in a generated file. Its `cluster` is its region, or `argocd`."""
+
+    target: TargetCluster | str
+    """In place of a cluster, the hub has `ARGOCD`."""
+    layer: str | None
+    """The directory of its layer. None for one of Argo CD's own objects."""
+    directory: str
+    """The directory of its Application, or else of its layer."""
+
+    @classmethod
+    def of(
+        cls, manifest: Manifest, path: str, target: TargetCluster | str, revision: Revision
+    ) -> FleetObject:
+        layer = containing_layer_directory(path)
+        synced = revision.deployed.directory_of(path)
+        directory = synced or layer or ""
+        return cls(
+            cluster=region_of(path),
+            manifest=manifest,
+            path=path,
+            application=revision.deployed.applications[synced].definition if synced else None,
+            owner=directory and path_in_region(directory),
+            built_in=_is_built_in(path),
+            target=target,
+            layer=layer,
+            directory=directory,
+        )
+
+    @property
+    def key(self) -> tuple[TargetCluster | str, ObjectId]:
+        return self.target, self.identity
+
+    @property
+    def owner_key(self) -> str:
+        return self.directory
+
+    @property
+    def argocd_cluster(self) -> str:
+        """The name of its cluster in Argo CD, or "" for one of Argo CD's own objects."""
+        return self.target.cluster if isinstance(self.target, TargetCluster) and self.layer else ""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Moves:
+    """What one change does to the layers and Applications that its objects leave."""
 
     destinations: Destinations
     old_layers: Collection[str | None]
@@ -80,74 +78,42 @@ class Locator:
     moved_copies: Collection[str]
     """The new files that keep an Application from pruning a moved object."""
 
-    def locate(self, changed: ChangedObject) -> partial[ObjectReview]:
-        """Return a constructor of the object's review that lacks only the object's content."""
-        path = changed.latest.path
-        synced_directory = self.destinations.after.deployed.directory_of(path)
-        is_removed = changed.new is None
-        handover = self._handover(changed)
+    def fate_of(self, old: FleetObject, new: FleetObject | None) -> Fate:
+        destinations, after = self.destinations, self.destinations.after
+        if new is not None:
+            if self.previous_region(Pair(old, new)):
+                return Fate(removal=ORPHANED)
+            if moved_copy_path(old.path, new.path) in self.moved_copies:
+                return Fate(keeps_copy=True)
+            # A renamed region keeps its layers, and an Application also syncs its subdirectories.
+            if old.owner == new.owner or new.path.startswith(f"{old.directory}/"):
+                return Fate(obstacle="its Application still syncs it")
+            return Fate()  # The old Application can sync this commit before a rollout updates or deletes it.
 
-        return partial(
-            ObjectReview,
-            cluster=region_of(path),
-            object=changed.key.identity,
-            application=synced_directory or containing_layer_directory(path) or "",
-            no_longer_synced=is_removed and self._loses_application(changed),
-            applied_manually=is_applied_manually(path),
-            is_optional=is_optional_file(path),
-            unprunable=is_removed and synced_directory is not None and not self._is_prunable(changed),
-            built_in=_is_built_in(path),
-            argocd_cluster=changed.argocd_cluster,
-            other_cluster=self._other_cluster(changed),
-            previous_region=handover.previous_region,
-            layers=handover.layers,
-            new_application=handover.new_application,
+        if (old.layer and destinations.new(old.layer) != old.target) or destinations.is_abandoned(old.path):
+            return Fate(removal=ORPHANED)
+        application = after.deployed.application_of(old.path)
+        return Fate(
+            application=application.definition if application else None,
+            is_emptied=after.deployed.directory_of(old.path) in after.emptied_applications,
+            is_pruned_manually=True,
+            obstacle="" if after.can_prune(old.path, old.identity) else _UNPRUNABLE,
         )
 
-    def _loses_application(self, removed: ChangedObject) -> bool:
-        layer = containing_layer_directory(removed.latest.path)
-        if layer is not None and self.destinations.new(layer) != removed.key.target:
-            return True
-        return self.destinations.is_abandoned(removed.latest.path)
-
-    def _is_prunable(self, removed: ChangedObject) -> bool:
-        if argo.is_untracked(removed.latest.manifest):
-            return False
-        return self.destinations.after.can_prune(removed.latest.path, removed.key.identity)
-
-    def _other_cluster(self, changed: ChangedObject) -> str:
+    def other_cluster(self, pair: Pair[FleetObject]) -> str:
         """Return the cluster that the layer of a removed object moves to, or that of an added one left."""
-        if changed.old is not None and changed.new is not None:
+        layer = pair.latest.layer
+        if (pair.old and pair.new) or layer is None or layer not in self.old_layers:
             return ""
-        layer = containing_layer_directory(changed.latest.path)
-        if layer is None or layer not in self.old_layers or not self.destinations.moves(layer):
+        other = self.destinations.new(layer) if pair.new is None else self.destinations.old(layer)
+        return other.cluster if other is not None and self.destinations.moves(layer) else ""
+
+    def previous_region(self, pair: Pair[FleetObject]) -> str:
+        """Return the region that had the object, if it continues in another cluster without the object."""
+        old, new = pair.old, pair.new
+        if old is None or new is None or old.layer is None or new.layer in (None, old.layer):
             return ""
-
-        other = self.destinations.new(layer) if changed.new is None else self.destinations.old(layer)
-        assert other is not None
-        return other.cluster
-
-    def _handover(self, changed: ChangedObject) -> _Handover:
-        key, old, new = changed
-        if old is None or new is None or old.path == new.path:
-            return _Handover()
-
-        old_layer = containing_layer_directory(old.path)
-        new_layer = containing_layer_directory(new.path)
-        if old_layer is None or new_layer is None:
-            return _Handover()
-
-        # If the old layer is now synced to another cluster, its region continues there without this object.
-        if old_layer != new_layer and self.destinations.new(old_layer) not in (None, key.target):
-            return _Handover(previous_region=region_of(old_layer))
-
-        if moved_copy_path(old.path, new.path) not in self.moved_copies:
-            return _Handover(layers=self.destinations.application_move(old.path, new.path))
-
-        new_directory = self.destinations.after.deployed.directory_of(new.path) or new_layer
-        if region_of(old_layer) != region_of(new_layer):
-            return _Handover(new_application=new_directory.removeprefix(f"{GENERATED}/"))
-        return _Handover(new_application=path_in_region(new_directory))
+        return "" if self.destinations.new(old.layer) in (None, old.target) else old.cluster
 
 
 def _is_built_in(path: str) -> bool:

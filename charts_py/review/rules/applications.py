@@ -8,7 +8,6 @@ from typing import Final
 from charts_py.contract import labels
 from charts_py.contract.accessors import mapping, value_at
 from charts_py.contract.argocd import objects as argo
-from charts_py.contract.argocd import pruning
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId
@@ -27,15 +26,11 @@ _HOOK_SUPPORT_KINDS: Final = frozenset(
 _RECORD_ADVICE: Final = (
     "make sure that every region has synced the removal; novacron leftovers checks a cluster"
 )
-
-
-def emptied_risks(review: ObjectReview) -> tuple[Finding, ...]:
-    """Return the risks of removing an object from an Application that keeps no objects except hooks."""
-    if review.unprunable or not pruning.after_removal(review.old or {}).deleted:
-        return ()
-    consequence = "its Application has no objects left, and Argo CD prunes them all"
-    fix = "make sure that you mean to remove all of them, and that no condition or path is mistyped"
-    return (Finding(RiskRule.APPLICATION_EMPTIED, consequence, fix),)
+EMPTIED_RISK: Final = Finding(
+    RiskRule.APPLICATION_EMPTIED,
+    "its Application has no objects left, and Argo CD prunes them all",
+    "make sure that you mean to remove all of them, and that no condition or path is mistyped",
+)
 
 
 def broken_source_risk(source: str, error: str, fix: str) -> Finding:

@@ -299,7 +299,7 @@ def recreation_deletes_data(review: ObjectReview) -> Iterator[Finding]:
 
 @on_apply
 def object_moves_to_other_application(review: ObjectReview) -> Iterator[Finding]:
-    if review.layers and not argo.is_never_pruned(review.old):
+    if review.layers:
         old, new = review.layers
         yield Finding(
             RiskRule.APPLICATION_CHANGED,

@@ -19,6 +19,7 @@ from charts_py.review.fleet.overrides.pins import find_pins
 from charts_py.review.fleet.teams.projects import Boundary, project_risks
 from charts_py.review.fleet.teams.routes import cluster_routes, routes_of, shared_route_risks
 from charts_py.review.model import ManifestLookup, ObjectReview
+from charts_py.review.pairing import ClusterObject, Pair
 from charts_py.review.rules.applications import entered_namespaces
 
 
@@ -52,13 +53,13 @@ class TeamBoundaries:
         risks = (*entered_namespaces(review, teams), *project_risks(review, boundary))
         return _as_warnings(risks) if name in self._merely_overridden_projects else risks
 
-    def of_route(self, review: ObjectReview, path: str) -> tuple[Finding, ...]:
-        directory = self._after.directory_of(path)
+    def of_route(self, review: ObjectReview, pair: Pair[ClusterObject]) -> tuple[Finding, ...]:
+        directory = self._after.directory_of(pair.latest.path)
         if directory is None or not names.is_chart_layer(path_in_region(directory)):
             return ()
 
         added = routes_of(review.new)
-        if not (review.new_application or review.layers):
+        if pair.old is not None and pair.old.owner == pair.latest.owner:
             added -= routes_of(review.old)
         if not added:
             return ()
