@@ -24,3 +24,18 @@ def unknown_fields(document: Mapping[str, Any], known: KnownFields) -> list[str]
                 if value is not None and name not in names.split():
                     unknown.append(f"{location}.{name}".removeprefix("."))
     return unknown
+
+
+def with_known_case(value: Any, known: KnownFields, path: str = "") -> Any:
+    """Return a copy in which each known field has its usual case, because Go's JSON decoder accepts any."""
+    if isinstance(value, list):
+        return [with_known_case(entry, known, f"{path}[]") for entry in value]
+    if not isinstance(value, dict) or path not in known:
+        return value
+
+    spellings = {name.lower(): name for name in known[path].split()}
+    result = {}
+    for written, content in value.items():
+        name = spellings.get(str(written).lower(), written)
+        result[name] = with_known_case(content, known, f"{path}.{name}".removeprefix("."))
+    return result

@@ -57,6 +57,14 @@ def test_override_files_are_merged_in_order_and_cannot_move_the_source(open_repo
     assert source.settings == {"path": "app", "helm": {"releaseName": "second", "namespace": "x"}}
 
 
+def test_the_fields_of_an_override_file_match_in_any_case(open_repository):
+    """Argo CD Image Updater writes `forcestring`."""
+    overrides = "helm: {parameters: [{name: tag, value: '1', forcestring: true}], valuesObject: {Name: a}}"
+    source = open_repository({"app/.argocd-source.yaml": overrides}).detect(request())
+    parameter = {"name": "tag", "value": "1", "forceString": True}
+    assert source.options == {"parameters": [parameter], "valuesObject": {"Name": "a"}}
+
+
 def test_the_inputs_of_a_chart_include_dependencies_and_values_but_not_its_neighbours(open_repository):
     dependency = "dependencies: [{name: lib, repository: 'file://../lib'}]"
     used = {

@@ -10,9 +10,11 @@ from enum import StrEnum
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, text, texts
+from charts_py.contract.known_fields import with_known_case
 from charts_py.contract.merge_patch import merge_patch
 from charts_py.contract.version_order import version_numbers
 from charts_py.inputs.kustomizations import FILE_NAMES
+from charts_py.renderers.allowlist import SOURCE_FIELDS
 from charts_py.renderers.errors import BrokenSourceError
 from charts_py.renderers.objects import read_mapping
 from charts_py.renderers.tree import Tree
@@ -107,7 +109,7 @@ def detect(request: Request, tree: Tree, path: str) -> Source:
     for file in override_files(request, path):
         content = tree.read(tree.require_inside(file))
         if content is not None:
-            overrides = read_mapping(content, file)
+            overrides = with_known_case(read_mapping(content, file), SOURCE_FIELDS)
             settings = merge_patch(settings, {k: v for k, v in overrides.items() if k not in _FIXED_FIELDS})
     types = [each for each in SourceType if isinstance(settings.get(each), dict)]
     if len(types) > 1:
