@@ -42,6 +42,8 @@ class Committed:
     grants: Mapping[str, Sequence[CommittedGrant]] = field(default_factory=dict)
     accounts: Mapping[str, Sequence[CommittedAccount]] = field(default_factory=dict)
     """The accounts that the next commit must declare or disable."""
+    applied: Sequence[Version] = ()
+    """The working tree's files of the regions that have a database and no Argo CD."""
 
 
 def read_committed(root: Path, environments: Sequence[Environment], *, forget_removed: bool) -> Committed:
@@ -59,9 +61,10 @@ def read_committed(root: Path, environments: Sequence[Environment], *, forget_re
         return committed
 
     # The regions that Argo CD does not sync have no other records than their accounts.
-    accounts = applied_accounts(history, read_regions_on_disk(root, applied), forgets=forget_removed)
+    on_disk = read_regions_on_disk(root, applied)
+    accounts = applied_accounts(history, on_disk, forgets=forget_removed)
     by_region = {path: [each for each in accounts if each.region == path] for path in applied}
-    return replace(committed, accounts={**committed.accounts, **by_region})
+    return replace(committed, accounts={**committed.accounts, **by_region}, applied=[on_disk])
 
 
 def forgotten_text(committed: Committed) -> bytes:

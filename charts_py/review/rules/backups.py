@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import math
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Final
 
 from charts_py.contract import labels, names
@@ -15,6 +15,7 @@ from charts_py.contract.backup_coverage.records import Selection
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule
+from charts_py.contract.workload_kinds import WORKLOAD_KINDS
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import POSTGRESQL, ObjectReview
 from charts_py.review.postgresql import archive_of
@@ -71,11 +72,15 @@ _STANDBY_MOVES: Final = Finding(
 
 def is_for_recovery(review: ObjectReview, version: Manifest | None) -> bool:
     """Return whether `backup.recovering` caused this version of the object."""
-    return review.built_in and value_at(version, "metadata", "annotations", labels.RECOVERING) == "true"
+    return review.built_in and _is_recovering(version)
+
+
+def _is_recovering(manifest: Manifest | None) -> bool:
+    return bool(value_at(manifest, "metadata", "annotations", labels.RECOVERING) == "true")
 
 
 @on_apply
-def backup_location_or_retention_changed(review: ObjectReview) -> Iterator[Finding]:
+def backup_location_or_retention_changed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     kind = qualified_kind(review.object)
     if review.updated and any(
         old and old != new for old, new in map(review.old_and_new, _ADDRESSES.get(kind, ()))
@@ -85,7 +90,9 @@ def backup_location_or_retention_changed(review: ObjectReview) -> Iterator[Findi
     if review.updated and kind in _RETENTION:
         old, new = review.old_and_new(_RETENTION[kind])
         has_archive = kind == _OBJECT_STORE or value_at(review.old, "spec", "backup", "barmanObjectStore")
-        if has_archive and _expires_sooner(old, new) and not is_for_recovery(review, review.old):
+        # A recovery suspends the retention. Every release marks it on the storage locations.
+        is_resumed = review.built_in and not old and any(map(_is_recovering, cluster.previous(_LOCATION)))
+        if has_archive and _expires_sooner(old, new) and not is_resumed:
             yield Finding(
                 RiskRule.DATA_DELETED,
                 f"the next backup deletes the base backups and WAL files that a recovery window of {new} "
@@ -173,7 +180,7 @@ def public_password_refused(review: ObjectReview, cluster: ClusterChange) -> Ite
 
 
 @on_apply
-def backups_widened(review: ObjectReview) -> Iterator[Finding]:
+def backups_widened(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if not (review.updated and review.is_a(_SCHEDULE)):
         return
     before, after = _selection(review.old), _selection(review.new)
@@ -188,6 +195,23 @@ def backups_widened(review: ObjectReview) -> Iterator[Finding]:
             + ", ".join(sorted(added)),
             f"label each PVC or Secret that must stay out {labels.NO_BACKUP}=true",
         )
+    if added and (volumes := _unlabeled_exclusions(cluster, added)):
+        yield Finding(
+            RiskRule.BACKUPS_WIDENED,
+            f"snapshots include these volumes, although their pods exclude them: {', '.join(volumes)}",
+            f"label their PVCs {labels.NO_BACKUP}=true with kubectl, or first remove the override that keeps "
+            "the label from them",
+        )
+
+
+def _unlabeled_exclusions(cluster: ClusterChange, namespaces: Collection[str]) -> list[str]:
+    """Velero's snapshots ignore the pods' annotation. Synth adds a label, which an override can hold back."""
+    objects = cluster.remaining("PersistentVolumeClaim", *WORKLOAD_KINDS)
+    return sorted(
+        f"{claim.owner.namespace}/{claim.name}"
+        for claim in declared_claims(objects)
+        if claim.exclusion is Exclusion.BY_PODS and claim.owner.namespace in namespaces
+    )
 
 
 def _selection(schedule: Manifest | None) -> Selection:
