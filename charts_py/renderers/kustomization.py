@@ -16,7 +16,13 @@ from urllib.parse import parse_qs
 
 from charts_py.contract.accessors import mappings, sequence, text, texts
 from charts_py.inputs import kustomizations
-from charts_py.inputs.kustomizations import FILE_NAMES, References, find_references, read_regular_file
+from charts_py.inputs.kustomizations import (
+    FILE_NAMES,
+    References,
+    find_references,
+    is_remote,
+    read_regular_file,
+)
 from charts_py.renderers import kustomize
 from charts_py.renderers.cache import Cache
 from charts_py.renderers.chart import without_external_schemas
@@ -25,7 +31,7 @@ from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
 from charts_py.renderers.ksops import KsopsReplacer
 from charts_py.renderers.objects import UnreadInput, parse_output, read_mapping
 from charts_py.renderers.source import Source
-from charts_py.renderers.staged_references import needs_plugin, unknown_inputs
+from charts_py.renderers.staged_references import missing_entry, needs_plugin, unknown_inputs
 from charts_py.renderers.tree import Tree, check_size, write_files
 
 _MAX_REMOTE_BASES: Final = 200
@@ -111,6 +117,8 @@ class Staging:
                 files[real] = content
                 size = check_size(size + len(content), "The kustomization")
 
+        if references.remotes or references.charts:
+            _require_local_entries(tree, references)
         for directory, chart in references.charts:
             links.update(tree.follow(directory)[1])
             files.update(self._chart_files(tree, directory, chart))
@@ -186,6 +194,17 @@ class Staging:
         return {
             posixpath.join(directory, path): data for path, data in without_external_schemas(files).items()
         }
+
+
+def _require_local_entries(tree: Tree, references: References) -> None:
+    """Report a missing file before any download, so that an unavailable source does not hide it."""
+    charts = tuple(f"{tree.resolve(directory)}/" for directory, _ in references.charts)
+    for entry in references.entries:
+        if entry.is_inline or is_remote(entry.text):
+            continue
+        real = tree.require_inside(entry.path)
+        if not tree.is_file(real) and not tree.paths_below(real) and not f"{real}/".startswith(charts):
+            raise missing_entry(entry, entry.file)
 
 
 def split_git_base(url: str) -> tuple[str, str, str]:

@@ -50,6 +50,15 @@ def needs_plugin(file: str) -> NotRenderedError:
     )
 
 
+def missing_entry(entry: Entry, file: str) -> BrokenSourceError:
+    # Misplaced inline YAML is a path to kustomize. It can have secrets, so the message omits it.
+    name = "a path" if re.search(r"[\n:{]", entry.text) else entry.text
+    return BrokenSourceError(
+        f"The entry {entry.field} of {file} names {name}, but there is no such file or kustomization.",
+        "Fix the source.",
+    )
+
+
 def _check_entry(entry: Entry, staging: Path) -> None:
     subject = f"The entry {entry.field} of {_original_path(entry.file, staging)}"
     if not _is_inside(entry.path, staging):
@@ -64,11 +73,7 @@ def _check_entry(entry: Entry, staging: Path) -> None:
     if "://" in entry.text:
         raise NotRenderedError(f"{subject} has an unsupported URL.", _REMEDY)
     if not os.path.lexists(path):
-        # Misplaced inline YAML is a path to kustomize. It can have secrets, so the message omits it.
-        name = "a path" if re.search(r"[\n:{]", entry.text) else entry.text
-        raise BrokenSourceError(
-            f"{subject} names {name}, but there is no such file or kustomization.", "Fix the source."
-        )
+        raise missing_entry(entry, _original_path(entry.file, staging))
     if "additionalvaluesfiles" in entry.field and _CSV_SYNTAX.search(os.path.relpath(path, staging)):
         raise NotRenderedError(
             f"{subject} has a comma, a quote or a line break in its path, at which Helm would split it.",

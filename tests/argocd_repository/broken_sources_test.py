@@ -46,6 +46,20 @@ def test_broken_source_is_refused_with_its_error_and_only_that_rule_waives_it(
     assert report["summary"] == "the change breaks a source"
 
 
+@pytest.mark.parametrize(
+    "remote",
+    [
+        {"resources": ["https://example.com/install.yaml"]},
+        {"resources": [], "helmCharts": [{"name": "web", "repo": "https://example.com", "version": "1.0.0"}]},
+    ],
+)
+def test_unavailable_remote_source_does_not_hide_a_missing_file(repository, remote):
+    broken = {**remote, "resources": [*remote["resources"], "missing.yaml"]}
+    report = repository.diff({**KUSTOMIZED, KUSTOMIZATION: remote}, {KUSTOMIZATION: broken})
+    assert outcome(repository, report) == ([("object-refused", "danger")], 1)
+    assert "missing.yaml" in report["risks"][0]["consequence"]
+
+
 def test_repair_passes_and_its_objects_are_not_new(repository):
     report = repository.diff({**KUSTOMIZED, **BROKEN}, WORKING)
     assert outcome(repository, report) == (REPAIR, 0)
