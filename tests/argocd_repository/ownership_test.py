@@ -39,6 +39,11 @@ def test_second_owner_is_a_danger_that_names_both_and_is_not_a_move(repository, 
     assert repository.diff_exit_code() == 0
 
 
+def test_new_object_of_a_source_that_was_already_shared_is_no_new_risk(repository):
+    before = {**FIRST, "out/apps/copy.yaml": application(name="copy")}
+    assert not ownership(repository.diff(before, {"out/shop/api.yaml": deployment(name="api")}))
+
+
 def test_copied_overlay_that_keeps_its_namespace_is_a_danger(repository, tools):
     overlay = {"resources": ["../base"], "namespace": "production"}
     before = {

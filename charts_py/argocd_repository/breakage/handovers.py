@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Iterable, Sequence, Set
 
 from charts_py.application_sets.placeholders import has_placeholder
 from charts_py.argocd_repository.step3_applications.applications import DiscoveredApplication
@@ -28,11 +28,21 @@ def handover_refusals(old: PlacedManifest | None, new: PlacedManifest | None) ->
     return server_side_risks([new.manifest], ValidationContext(schema_version=Region.kubernetes))
 
 
-def sharing_risks(old: Sequence[PlacedManifest], new: Sequence[PlacedManifest]) -> list[Finding]:
+def sharing_groups(objects: Iterable[Sequence[PlacedManifest]]) -> set[frozenset[Hashable]]:
+    """Return each group of Applications that sync the same object, given the definitions of each object."""
+    repeated = [each for each in objects if len(each) > 1 and each[0].identity.kind not in OFTEN_REPEATED]
+    return {_group(_owners(definitions)) for definitions in repeated}
+
+
+def sharing_risks(
+    old: Sequence[PlacedManifest], new: Sequence[PlacedManifest], old_groups: Set[frozenset[Hashable]]
+) -> list[Finding]:
     """Report an object that gains a further owner, given all its definitions in each revision."""
     owners = _owners(new)
     if len(owners) < 2 or len(owners) <= len(_owners(old)):
         return []
+    if not old and _group(owners) in old_groups:
+        return []  # They overlapped before, so each new object of their common source would repeat the risk.
     first = new[0]
     name = str(first.key)
     if "generateName" in first.manifest["metadata"] or RANDOM in name or has_placeholder(name):
@@ -60,3 +70,7 @@ def _owners(definitions: Sequence[PlacedManifest]) -> list[DiscoveredApplication
         if placed.application is not None and sync_phases(placed.manifest):
             owners[placed.application.identity] = placed.application
     return list(owners.values())
+
+
+def _group(owners: Iterable[DiscoveredApplication]) -> frozenset[Hashable]:
+    return frozenset(owner.identity for owner in owners)

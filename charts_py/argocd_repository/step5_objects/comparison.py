@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import cache, partial
 from itertools import chain
 
-from charts_py.argocd_repository.breakage.handovers import handover_refusals, sharing_risks
+from charts_py.argocd_repository.breakage.handovers import handover_refusals, sharing_groups, sharing_risks
 from charts_py.argocd_repository.breakage.neighbors import Neighbors
 from charts_py.argocd_repository.breakage.projects import project_risks
 from charts_py.argocd_repository.breakage.validation_context import validation_context
@@ -40,6 +40,7 @@ class ObjectComparison:
         self._applications = SyncedApplications(placement)
         self._causes = Causes(placement.revisions, selection.changed_paths)
         self._old, self._new = (self._index(revision) for revision in placement.revisions)
+        self._sharing_risks = partial(sharing_risks, old_groups=sharing_groups(self._old.values()))
         self._by_cluster = group_by([placed for *_, placed in self._new.values()], lambda each: each.cluster)
 
     def changed_objects(self, omitted: Collection[tuple[str, ObjectId]]) -> list[_Changed]:
@@ -51,7 +52,7 @@ class ObjectComparison:
             pair = changed.pair
             if refusals := handover_refusals(pair.old, pair.new):
                 changes.append(changed.with_facts(*refusals))
-            elif is_reported(changed) or sharing_risks(
+            elif is_reported(changed) or self._sharing_risks(
                 self._old[pair.latest.key], self._new[pair.latest.key]
             ):
                 changes.append(changed)
@@ -84,7 +85,7 @@ class ObjectComparison:
         for changed in changes:
             pair, key = changed.pair, changed.pair.latest.key
             others = untouched_by_key.get(key, [])
-            shared = sharing_risks(self._old.get(key, []) + others, self._new.get(key, []) + others)
+            shared = self._sharing_risks(self._old.get(key, []) + others, self._new.get(key, []) + others)
             in_cluster = changed.with_facts(
                 *refusals.get(key, ()), *shared, region_objects=objects_of(pair.latest.cluster)
             )
