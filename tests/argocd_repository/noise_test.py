@@ -122,3 +122,10 @@ def test_patch_is_an_error_only_if_it_is_deployed_as_an_object(repository, path,
 
     repository.write({**kustomization("used.yaml"), path: None, "out/shop/used.yaml": patch})
     assert repository.run("validate", "out")[0] == 1
+
+
+@pytest.mark.parametrize(("namespace", "warnings"), [("shop", 0), ("shpo", 1)])
+def test_namespace_that_a_guessed_cluster_uses_exists(repository, namespace, warnings):
+    before = {f"out/{cluster}/web.yaml": deployment(namespace="shop") for cluster in ("eu", "us")}
+    report = repository.diff(before, {"out/api.yaml": deployment(name="api", namespace=namespace)})
+    assert len(risks(report, "finding-introduced")) == warnings

@@ -57,7 +57,8 @@ def validation_context(
 
 def _has_value(revision: RepositoryRevision, value: str) -> bool:
     pattern = re.compile(rb""": ["']?%b["']?\r?$""" % re.escape(value.encode(errors="replace")), re.MULTILINE)
-    return any(pattern.search(revision.contents.content(path)) for path in revision.claimed & revision.paths)
+    deployed = (revision.claimed | revision.loose_paths()) & revision.paths
+    return any(pattern.search(revision.contents.content(path)) for path in deployed)
 
 
 def _existing_namespaces(placement: ClusterPlacement, cluster: str) -> set[str]:
