@@ -415,7 +415,7 @@ def test_cluster_without_schemas_for_its_version_gets_a_note(repository, server,
     assert any(f"{shown} (1.33 instead of 1.29)" in note for note in report["notes"])
 
 
-@pytest.mark.parametrize(("crds", "expected"), [([], ["Widget."]), ([crd()], [])])
+@pytest.mark.parametrize(("crds", "expected"), [([], ["Widget.example.com."]), ([crd()], [])])
 def test_changed_kind_without_a_schema_gets_a_note(repository, crds, expected):
     report = compare(repository, [web(), *crds], [web(), *crds, WIDGET, SECRET])
     assert [note.rpartition(" ")[2] for note in report["notes"] if "no CRD" in note] == expected

@@ -13,7 +13,7 @@ from charts_py.contract.argocd import objects as argo
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.finding import Finding
 from charts_py.contract.kinds import is_built_in
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.region import Region
 from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.cluster_change import ClusterChange
@@ -241,7 +241,7 @@ def kinds_without_schema(manifests: Iterable[Manifest], crds: Iterable[Manifest]
         if not is_built_in(identity.group) and (identity.group, identity.kind) not in defined:
             samples[manifest["apiVersion"], identity.kind] = manifest
     findings = _schema_check().run("", Region.kubernetes, samples.values()) if samples else []
-    return {finding.object.kind for finding in findings if finding.rule == RULE_MISSING}
+    return {qualified_kind(finding.object) for finding in findings if finding.rule == RULE_MISSING}
 
 
 def crds_by_kind(view: ClusterView) -> dict[tuple[str, str], ObjectId]:
