@@ -69,7 +69,7 @@ def build(kustomization: Path, options: str = "") -> bytes:
     else:
         root, tree = referenced_tree(Path.cwd(), [*references.kustomizations, *references.files])
     request = Request(settings={"path": os.path.relpath(directory, root)}, build_options=options)
-    cache = Cache(fetch=_review_fetches.get() is not False)
+    cache = Cache(fetch=_review_fetches.get() is not False, pinned_only=True)
     try:
         with Repository(root, tree, cache=cache) as repository:
             rendering = repository.render(request)

@@ -36,19 +36,28 @@ _Download = Callable[[Path], Path]
 
 
 class Cache:
-    """The remote sources of one run. Without `fetch`, it only reads existing entries."""
+    """The remote sources of one run. Without `fetch`, it only reads existing entries.
 
-    def __init__(self, *, fetch: bool = False, progress: Callable[[str], None] = lambda _: None) -> None:
+    Synth passes `pinned_only`, because its output must not change when a chart has a new release.
+    """
+
+    def __init__(
+        self,
+        *,
+        fetch: bool = False,
+        pinned_only: bool = False,
+        progress: Callable[[str], None] = lambda _: None,
+    ) -> None:
         user_cache = Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"))  # noqa: PTH111
         self.directory = Path(
             os.environ.get("NOVACRON_CACHE_DIR") or user_cache / "novacron/sources"
         ).absolute()
-        self._fetch, self._progress = fetch, progress
+        self._fetch, self._pinned_only, self._progress = fetch, pinned_only, progress
         self._entries: Once[Path] = Once()
         self._trees: Once[Tree] = Once()
 
     def chart(self, repository: str, name: str, version: str) -> bytes:
-        """Return a packaged chart."""
+        """Return a packaged chart. With `fetch`, the newest version of a range is downloaded again."""
         repository = repository.rstrip("/")
         description = without_credentials(f"chart {name} {version} from {repository}")
         if not _CHART_REPOSITORY.fullmatch(repository) or not _CHART_NAME.fullmatch(name):
@@ -56,13 +65,15 @@ class Cache:
                 f"The {description} has an unsupported address.",
                 "Name the chart, and give its repository as an https:// or oci:// URL.",
             )
-        if not EXACT_VERSION.fullmatch(version) and not re.fullmatch(IMAGE_DIGEST, version):
+        is_range = not EXACT_VERSION.fullmatch(version) and not re.fullmatch(IMAGE_DIGEST, version)
+        if is_range and self._pinned_only:
             raise NotRenderedError(
                 f"The {description} has no exact version.",
                 "Pin the version. For a chart's dependency, you can commit Chart.lock instead.",
             )
         download = partial(pull_chart, repository, name, version)
-        return self._entry(("chart", repository, name, version), description, download).read_bytes()
+        entry = self._entry(("chart", repository, name, version), description, download, can_change=is_range)
+        return entry.read_bytes()
 
     def chart_tree(self, repository: str, name: str, version: str) -> Tree:
         def unpack() -> Tree:

@@ -99,12 +99,28 @@ def test_a_local_values_schema_is_enforced(tools, open_repository):
         open_repository(files).render(request(path="app"))
 
 
+@pytest.mark.parametrize(("versions", "newest"), [("1.x", "1.1.0"), ("*", "2.0.0"), ("", "2.0.0")])
+def test_each_fetch_resolves_a_version_range_again(tools, server, open_repository, versions, newest):
+    entry = {"name": "web", "version": versions, "repo": f"{server.url}/charts"}
+    files = {"app/kustomization.yaml": json.dumps({"helmCharts": [entry]})}
+
+    def rendered_version(*, fetch):
+        rendering = open_repository(files, fetch=fetch).render(request(path="app"))
+        return rendering.objects[0].manifest["data"]["version"]
+
+    server.add_chart(chart("web", "1.0.0"))
+    assert rendered_version(fetch=True) == "1.0.0"
+    server.add_chart(chart("web", "1.1.0"))
+    server.add_chart(chart("web", "2.0.0"))
+    assert rendered_version(fetch=False) == "1.0.0"
+    assert rendered_version(fetch=True) == newest
+
+
 def test_a_lock_file_pins_a_range_until_the_dependencies_change(tools, server, open_repository, tmp_path):
     server.add_chart(chart("web", "1.0.0"))
     dependencies = f"dependencies: [{{name: web, version: '>=1.0.0', repository: '{server.url}/charts'}}]"
     files = chart("app", metadata=dependencies)
-    with pytest.raises(NotRenderedError, match="has no exact version"):
-        open_repository(files, fetch=True).render(request(path="app"))
+    assert names(open_repository(files, fetch=True).render(request(path="app"))) == ["shop-app", "shop-web"]
 
     helm("dependency", "update", tmp_path / "deploy/app")
     (tmp_path / "deploy/app/charts/web-1.0.0.tgz").unlink()
@@ -236,7 +252,7 @@ def test_a_password_in_a_url_is_not_printed():
 )
 def test_an_unsupported_reference_is_refused_before_the_cache_is_read(method, arguments, message):
     with pytest.raises(NotRenderedError, match=message):
-        getattr(Cache(), method)(*arguments)
+        getattr(Cache(pinned_only=True), method)(*arguments)
 
 
 @pytest.mark.parametrize(

@@ -34,7 +34,8 @@ _UNSUPPORTED_FLAGS: Final = ("--set", "--post-renderer", "--username")
 def helm_warnings(root: Path, calls: Sequence[HelmCall], waivers: Sequence[Waiver]) -> list[Finding]:
     git_root = (find_git_root(root) or root).resolve()
     tree = working_tree(git_root)
-    with Repository(git_root, tree, cache=Cache(fetch=True), masks_random_values=True) as repository:
+    cache = Cache(fetch=True, pinned_only=True)
+    with Repository(git_root, tree, cache=cache, masks_random_values=True) as repository:
         changes, unchecked = [], []
         for call in calls:
             if not (call.values or _value_files(call)):
