@@ -22,7 +22,7 @@ from charts_py.contract.schema.patterns import IMAGE_DIGEST
 from charts_py.contract.version_order import EXACT_VERSION
 from charts_py.renderers.downloads import archive_revision, download_file, pull_chart
 from charts_py.renderers.error_output import error_message, without_credentials
-from charts_py.renderers.errors import FETCH_REMEDY, NotRenderedError
+from charts_py.renderers.errors import NotFetchedError, NotRenderedError
 from charts_py.renderers.parallel import Once
 from charts_py.renderers.tree import DAMAGED_ARCHIVE_ERRORS, Tree, check_size, unpack_chart, zip_tree
 
@@ -115,7 +115,7 @@ class Cache:
                 return entry
             if not self._fetch:
                 problem = "is damaged in the cache" if exists else "is not in the cache"
-                raise NotRenderedError(f"The {description} {problem}.", FETCH_REMEDY)
+                raise NotFetchedError(f"The {description} {problem}.")
 
             self._progress(f"Fetching the {description}")
             try:

@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 import re
-from typing import Final
 
 from charts_py.renderers.error_output import without_credentials
-
-FETCH_REMEDY: Final = "Run again with --fetch."
 
 
 class NotRenderedError(Exception):
@@ -28,6 +25,13 @@ class NotRenderedError(Exception):
         """Return the reason and the remedy without the capital letter and the period of a sentence."""
         reason = re.sub(r"^(The|A|There)\b", lambda word: word[0].lower(), self.reason)
         return reason.removesuffix("."), self.remedy[0].lower() + self.remedy[1:].removesuffix(".")
+
+
+class NotFetchedError(NotRenderedError):
+    """The cache lacks a remote source, or its copy is damaged."""
+
+    def __init__(self, reason: str, remedy: str = "Run again with --fetch.") -> None:
+        super().__init__(reason, remedy)
 
 
 class BrokenSourceError(NotRenderedError):

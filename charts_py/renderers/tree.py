@@ -20,7 +20,7 @@ from charts_py.contract import path_checks
 from charts_py.contract.grouping import group_by
 from charts_py.inputs.git import git_output, git_paths, read_at_commit, read_file
 from charts_py.inputs.text import MAX_FILE_BYTES
-from charts_py.renderers.errors import FETCH_REMEDY, BrokenSourceError, NotRenderedError
+from charts_py.renderers.errors import BrokenSourceError, NotFetchedError, NotRenderedError
 
 MAX_BYTES: Final = 200 * 2**20
 """The limit for one download, and for the files of one source."""
@@ -255,7 +255,7 @@ def zip_tree(archive: zipfile.ZipFile) -> Tree:
         try:
             return archive.read(path)
         except DAMAGED_ARCHIVE_ERRORS as error:
-            raise NotRenderedError(f"The cached copy of {path} is damaged.", FETCH_REMEDY) from error
+            raise NotFetchedError(f"The cached copy of {path} is damaged.") from error
 
     # Git has no empty directories, so each one in the archive is a submodule.
     names = [name.rstrip("/") for name in archive.namelist()]

@@ -11,13 +11,13 @@ from charts_py.review.model import CONTROLLER_RESTART, POSTGRESQL, REDIS, Object
 from charts_py.review.postgresql import major_version
 
 
-def describe_tuning(review: ObjectReview) -> str:
-    """Describe how the servers get their new configuration, or return "" if it does not change."""
+def describe_tuning(review: ObjectReview) -> tuple[str, bool]:
+    """Describe how the servers get their new configuration, if it changes, and say whether they restart."""
     if review.is_a(REDIS) and _pod_annotations(review.old) != _pod_annotations(review.new):
-        return CONTROLLER_RESTART
+        return CONTROLLER_RESTART, True
     if review.is_a(POSTGRESQL):
         return _describe_postgresql(review)
-    return ""
+    return "", False
 
 
 def _pod_annotations(cluster: Manifest | None) -> dict[str, str]:
@@ -27,12 +27,12 @@ def _pod_annotations(cluster: Manifest | None) -> dict[str, str]:
     return {key: value for key, value in annotations.items() if key not in ignored}
 
 
-def _describe_postgresql(review: ObjectReview) -> str:
+def _describe_postgresql(review: ObjectReview) -> tuple[str, bool]:
     """CloudNativePG reloads each instance, and restarts those that then report `pending_restart`."""
     old, new = _parameters(review.old), _parameters(review.new)
     changed = sorted(name for name in old.keys() | new.keys() if old.get(name) != new.get(name))
     if not changed:
-        return ""
+        return "", False
 
     catalog = load_catalog("PostgreSQL", str(major_version(review.new) or ""))
     rejected, restarting, unknown = [], [], []
@@ -50,7 +50,7 @@ def _describe_postgresql(review: ObjectReview) -> str:
         clauses.append(f"{CONTROLLER_RESTART} to apply {', '.join(restarting)}")
     elif unknown and new["shared_preload_libraries"]:  # Only a preloaded library can require a restart.
         clauses.append(f"the pods restart only if an extension requires that for {', '.join(unknown)}")
-    return "; ".join(clauses) or "PostgreSQL reloads the changed parameters while it runs"
+    return "; ".join(clauses) or "PostgreSQL reloads the changed parameters while it runs", bool(restarting)
 
 
 def _parameters(cluster: Manifest | None) -> dict[str, str]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Hashable
-from typing import Final
+from typing import Final, NamedTuple
 
 from charts_py.contract.accessors import value_at
 from charts_py.contract.argocd import objects as argo
@@ -46,13 +46,19 @@ _OPERATOR_RESTARTS: Final = {
 """Fields of custom resources that their controller copies into a pod template."""
 
 
+class Prediction(NamedTuple):
+    effect: Effect
+    detail: str
+    controller_restarts: bool = False
+
+
 class EffectPredictor:
     """Predicts effects, once for all regions that get the same change."""
 
     def __init__(self) -> None:
-        self._effects: dict[Hashable, tuple[Effect, str]] = {}
+        self._effects: dict[Hashable, Prediction] = {}
 
-    def predict(self, review: ObjectReview) -> tuple[Effect, str]:
+    def predict(self, review: ObjectReview) -> Prediction:
         if review.is_a(*ROLLED_OUT):  # Only their effect depends on other objects, such as an autoscaler.
             return predict_effect(review)
         key = review.content_key
@@ -61,9 +67,9 @@ class EffectPredictor:
         return self._effects[key]
 
 
-def predict_effect(review: ObjectReview) -> tuple[Effect, str]:
+def predict_effect(review: ObjectReview) -> Prediction:
     """Return the effect on the object in its cluster, and a description of the details."""
-    effect, detail = _effect_of_sync(review)
+    effect, detail, controller_restarts = _effect_of_sync(review)
     if review.taken_over_from:
         lost_options = argo.option_values(review.old).keys() - argo.option_values(review.new).keys()
         if effect is Effect.PATCHED and lost_options:
@@ -75,12 +81,12 @@ def predict_effect(review: ObjectReview) -> tuple[Effect, str]:
         detail = "; ".join(filter(None, (f"it comes from the Application {review.taken_over_from}", detail)))
     note = review.sync_note
     if note is None or effect in (Effect.LEFT, Effect.NOT_APPLIED):
-        return effect, detail
+        return Prediction(effect, detail, controller_restarts)
     if note.skips:
-        return Effect.NOT_APPLIED, note.clause
+        return Prediction(Effect.NOT_APPLIED, note.clause)
     if effect is Effect.REFUSED:
-        return effect, detail
-    return effect, "; ".join(filter(None, (detail, note.clause)))
+        return Prediction(effect, detail)
+    return Prediction(effect, "; ".join(filter(None, (detail, note.clause))), controller_restarts)
 
 
 def _only_instructs_argocd(change: Change) -> bool:
@@ -90,19 +96,19 @@ def _only_instructs_argocd(change: Change) -> bool:
     return all(str(key).startswith("argocd.argoproj.io/") for key in keys)
 
 
-def _effect_of_sync(review: ObjectReview) -> tuple[Effect, str]:
+def _effect_of_sync(review: ObjectReview) -> Prediction:
     if review.applied_manually:
         return _manual_effect(review)
     if reason := _reason_to_skip(review):
-        return Effect.NOT_APPLIED, reason
+        return Prediction(Effect.NOT_APPLIED, reason)
 
     if review.old is None:
         detail = f"the region moves from cluster {review.other_cluster}" if review.other_cluster else ""
-        return Effect.CREATED, detail
+        return Prediction(Effect.CREATED, detail)
     if review.new is None:
         return _removal_effect(review)
     if reason := _reason_to_recreate(review.old, review.new):
-        return Effect.RECREATED, reason
+        return Prediction(Effect.RECREATED, reason)
     return _update_effect(review)
 
 
@@ -119,20 +125,21 @@ def _reason_to_recreate(old: Manifest, new: Manifest) -> str:
     return reason
 
 
-def _update_effect(review: ObjectReview) -> tuple[Effect, str]:
+def _update_effect(review: ObjectReview) -> Prediction:
     changes_owner = review.layers or review.new_application or review.taken_over_from or review.moves
     if not review.changes and not changes_owner:
-        return Effect.UNCHANGED, ""
+        return Prediction(Effect.UNCHANGED, "")
     if reason := refusal(review):
-        return Effect.REFUSED, reason
+        return Prediction(Effect.REFUSED, reason)
 
     if not _changes_pod_template(review):
-        return Effect.PATCHED, ignored_update(review) or _patch_detail(review)
+        detail = ignored_update(review) or _patch_detail(review)
+        return Prediction(Effect.PATCHED, detail) if detail else _effect_on_controller(review)
     if value_at(review.new, "spec", "updateStrategy", "type") == "OnDelete" and not is_updated_by_operator(
         review.new
     ):
-        return Effect.PATCHED, "pods keep the old template until you delete them"
-    return Effect.RESTARTED, describe_restart(review)
+        return Prediction(Effect.PATCHED, "pods keep the old template until you delete them")
+    return Prediction(Effect.RESTARTED, describe_restart(review))
 
 
 def _changes_pod_template(review: ObjectReview) -> bool:
@@ -155,24 +162,26 @@ def _reason_to_skip(review: ObjectReview) -> str:
     return "it has the hook type Skip" if review.new is not None else ""
 
 
-def _manual_effect(review: ObjectReview) -> tuple[Effect, str]:
+def _manual_effect(review: ObjectReview) -> Prediction:
     if review.new is None:
-        return Effect.LEFT, "it was applied manually and remains until you delete it"
+        return Prediction(Effect.LEFT, "it was applied manually and remains until you delete it")
     step = "after you apply it with kubectl" if review.is_optional else "after you run `novacron connect`"
-    return Effect.CREATED if review.old is None else Effect.PATCHED, step
+    return Prediction(Effect.CREATED if review.old is None else Effect.PATCHED, step)
 
 
-def _removal_effect(review: ObjectReview) -> tuple[Effect, str]:
+def _removal_effect(review: ObjectReview) -> Prediction:
     removal = review.removal
     assert removal is not None
     if removal.effect is not Effect.PRUNED:
         moved = f"the region moves to cluster {review.other_cluster}; " if review.other_cluster else ""
-        return removal.effect, moved + removal.detail
+        return Prediction(removal.effect, moved + removal.detail)
 
     consequence = _PRUNE_CONSEQUENCES.get(qualified_kind(review.object))
     if review.is_a(APPLICATION) and not ArgoApplication(manifest=review.old or {}).cascades:
         consequence = "the resources that it deployed remain"
-    return Effect.PRUNED, "; ".join(filter(None, (removal.detail, consequence, removal.confirmation)))
+    return Prediction(
+        Effect.PRUNED, "; ".join(filter(None, (removal.detail, consequence, removal.confirmation)))
+    )
 
 
 def _patch_detail(review: ObjectReview) -> str:
@@ -190,15 +199,19 @@ def _patch_detail(review: ObjectReview) -> str:
         return "the resources that it deployed to the old cluster remain there"
     if argo.is_never_pruned(review.new) and not argo.is_never_pruned(review.old):
         return "Prune=false protects it only after every cluster has synced this change"
+    return ""
+
+
+def _effect_on_controller(review: ObjectReview) -> Prediction:
     if any(review.changed(*_OPERATOR_RESTARTS.get(qualified_kind(review.object), ()))):
-        return CONTROLLER_RESTART
+        return Prediction(Effect.PATCHED, CONTROLLER_RESTART, controller_restarts=True)
     if not review.is_a(POSTGRESQL, REDIS):
-        return ""
+        return Prediction(Effect.PATCHED, "")
 
     # Imported here, because this loads the settings of a region.
     from charts_py.review.database_tuning import describe_tuning
 
-    return describe_tuning(review)
+    return Prediction(Effect.PATCHED, *describe_tuning(review))
 
 
 def _allows_more(review: ObjectReview) -> bool:

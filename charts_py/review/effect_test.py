@@ -71,5 +71,5 @@ def test_data_loss_is_mentioned_only_if_the_application_of_a_team_prunes_the_pvc
     review = ObjectReview(
         cluster="lab/one", object=ObjectId.of(claim), old=claim, new=None, removal=Removal(effect=effect)
     )
-    predicted, detail = predict_effect(review)
+    predicted, detail, _ = predict_effect(review)
     assert (predicted, "its data is deleted" in detail) == (effect, effect is Effect.PRUNED)

@@ -267,6 +267,8 @@ class Verdict:
     effect: Effect
     detail: str
     """Details of the effect, such as how many pods restart at a time."""
+    controller_restarts: bool = False
+    """Whether the object's controller restarts its pods after the patch."""
     changes: tuple[Change, ...]
     risks: tuple[Finding, ...] = ()
     causes: tuple[str, ...] = ()
@@ -333,6 +335,8 @@ class NotEvaluated:
     """Why the effects are unknown, as a clause without a final period."""
     remedy: str
     """What to do about it, as a clause without a final period."""
+    needs_fetch: bool = False
+    """Whether the cache lacks a remote source."""
 
 
 class FileState(StrEnum):
@@ -355,6 +359,9 @@ class ChangedFile:
     is_manifest: bool = False
     """Whether it has objects, or is a kustomization or a part of a chart."""
     is_template: bool = False
+    has_same_output: bool = False
+    """Whether it is a template whose output was compared, and does not change."""
+    is_excluded_by_settings: bool = False
 
     @property
     def is_unsynced_manifest(self) -> bool:

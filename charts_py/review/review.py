@@ -43,7 +43,7 @@ def judge_objects(
 
     groups: dict[tuple[tuple[Finding, ...], object], list[_Prediction]] = {}
     for prediction in predictions:
-        review, changed, effect, detail = prediction
+        review, changed, effect, detail, _ = prediction
         risks = tuple(risk for risk in risk_finder.risks(review, effect) if risk.rule != changed.disproved)
         key = risks, (review.object, effect, detail, changed.fingerprint, review.moves)
         groups.setdefault(key, []).append(prediction)
@@ -56,6 +56,7 @@ class _Prediction(NamedTuple):
     source: ChangedObject[ClusterObject]
     effect: Effect
     detail: str
+    controller_restarts: bool
 
 
 def _with_deleted_namespaces(
@@ -64,11 +65,11 @@ def _with_deleted_namespaces(
     """Correct the effect on each object that would stay in its cluster, if its Namespace is pruned."""
     deleted = {
         (review.cluster_key, review.object.name)
-        for review, _, effect, _ in predictions
+        for review, _, effect, *_ in predictions
         if effect is Effect.PRUNED and review.is_a("Namespace")
     }
     for prediction in predictions:
-        review, source, effect, _ = prediction
+        review, source, effect, *_ = prediction
         namespace = review.object.namespace
         if effect is Effect.LEFT and (review.cluster_key, namespace) in deleted:
             removal = Removal(Effect.PRUNED, f"it is deleted with the Namespace {namespace}")
@@ -93,6 +94,7 @@ def _verdict(group: Sequence[_Prediction], risks: tuple[Finding, ...], redactor:
         object=first.object,
         effect=group[0].effect,
         detail=hide(group[0].detail),
+        controller_restarts=group[0].controller_restarts,
         changes=changes(old, new) if has_secrets and first.changes else first.changes,
         risks=tuple(replace(risk, problem=hide(risk.problem), fix=hide(risk.fix)) for risk in risks),
         causes=tuple(causes),

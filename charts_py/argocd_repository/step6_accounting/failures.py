@@ -30,7 +30,7 @@ from charts_py.argocd_repository.step6_accounting.missing_clusters import (
 )
 from charts_py.contract.accessors import text
 from charts_py.contract.grouping import group_by
-from charts_py.renderers.errors import NotRenderedError
+from charts_py.renderers.errors import NotFetchedError, NotRenderedError
 from charts_py.renderers.objects import UnreadInput
 from charts_py.renderers.plugins import UnmappedPluginError
 
@@ -86,7 +86,11 @@ def render_obstacle(target: Target, error: NotRenderedError) -> EvaluationGap:
     elif target.application is None and error.is_broken:
         remedy += f", or {EXCLUDE_ADVICE}"
     return EvaluationGap(
-        reason=reason, remedy=remedy, application=target.application_name, suggestion=suggestion
+        reason=reason,
+        remedy=remedy,
+        application=target.application_name,
+        suggestion=suggestion,
+        needs_fetch=isinstance(error, NotFetchedError),
     )
 
 

@@ -52,6 +52,7 @@ def build_report(
                 application=obstacle.application,
                 reason=obstacle.reason,
                 remedy=obstacle.remedy,
+                needs_fetch=obstacle.needs_fetch,
             )
             if obstacle.outcome in known:
                 known[obstacle.outcome].append(entry)

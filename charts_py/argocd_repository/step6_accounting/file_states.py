@@ -4,15 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Final
 
 from charts_py.argocd_repository import settings
 from charts_py.argocd_repository.step5_objects.selection import Outcome
 from charts_py.argocd_repository.step6_accounting.suggestions import Suggestion
 from charts_py.review.model import ChangedFile, FileState
-
-SAME_OUTPUT: Final = "the output of the template does not change for the known values and capabilities"
-IN_SETTINGS: Final = f"{settings.FILE} excludes it"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -25,6 +21,7 @@ class EvaluationGap:
     suggestion: Suggestion | None = None
     """The setting that would remove the obstacle."""
     outcome: Outcome = Outcome.UNKNOWN
+    needs_fetch: bool = False
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -68,12 +65,14 @@ def decide(evidence: Evidence) -> Decision:
     if evidence.changes_objects:
         return _decision(evidence, FileState.EVALUATED, "the report shows the objects that change")
     if evidence.is_compared and evidence.is_template:
-        return _decision(evidence, FileState.EVALUATED, SAME_OUTPUT)
+        reason = "the output of the template does not change for the known values and capabilities"
+        return _decision(evidence, FileState.EVALUATED, reason, has_same_output=True)
     if evidence.is_compared:
         return _decision(evidence, FileState.EVALUATED, "no object changes")
 
     if evidence.is_excluded:
-        return _decision(evidence, FileState.EXCLUDED, IN_SETTINGS)
+        reason = f"{settings.FILE} excludes it"
+        return _decision(evidence, FileState.EXCLUDED, reason, is_excluded_by_settings=True)
     if not evidence.is_in_directory:
         return _decision(evidence, FileState.EXCLUDED, "it is outside the directory that is compared")
 
@@ -90,12 +89,13 @@ def _not_evaluated(evidence: Evidence, obstacles: Sequence[EvaluationGap]) -> De
     return Decision(_decision(evidence, FileState.NOT_EVALUATED, reason).file, obstacles)
 
 
-def _decision(evidence: Evidence, state: FileState, reason: str) -> Decision:
+def _decision(evidence: Evidence, state: FileState, reason: str, **facts: bool) -> Decision:
     file = ChangedFile(
         path=evidence.path,
         state=state,
         reason=reason,
         is_manifest=evidence.is_manifest,
         is_template=evidence.is_template,
+        **facts,
     )
     return Decision(file)

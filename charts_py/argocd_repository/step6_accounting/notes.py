@@ -16,7 +16,6 @@ from charts_py.argocd_repository.step3_applications.expansion import cluster_gen
 from charts_py.argocd_repository.step4_sources.targets import Target
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.argocd_repository.step5_objects.selection import Selection
-from charts_py.argocd_repository.step6_accounting.file_states import IN_SETTINGS, SAME_OUTPUT
 from charts_py.contract.accessors import text
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.version_order import version_numbers
@@ -95,7 +94,7 @@ def guessed_installations(revision: RepositoryRevision, targets: Iterable[Target
 def _file_listings(files: Sequence[ChangedFile]) -> Iterator[_Listing]:
     yield _Listing(
         "The output of these edited templates does not change for the known values and capabilities",
-        [file.path for file in files if file.reason == SAME_OUTPUT],
+        [file.path for file in files if file.has_same_output],
     )
     yield _Listing(
         "No Application in this repository syncs these changed files",
@@ -103,7 +102,7 @@ def _file_listings(files: Sequence[ChangedFile]) -> Iterator[_Listing]:
     )
     yield _Listing(
         f"{settings.FILE} excludes these changed files",
-        [file.path for file in files if file.reason == IN_SETTINGS],
+        [file.path for file in files if file.is_excluded_by_settings],
     )
     yield _wrong_suffixes(file.path for file in files)
 

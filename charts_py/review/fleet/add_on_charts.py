@@ -21,7 +21,7 @@ from charts_py.fleet.raw_file import RawFleetFile, kubernetes_version, read_waiv
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.inputs.git import find_git_root
 from charts_py.renderers.cache import Cache
-from charts_py.renderers.errors import FETCH_REMEDY, NotRenderedError
+from charts_py.renderers.errors import NotFetchedError, NotRenderedError
 from charts_py.renderers.objects import Rendering
 from charts_py.renderers.parallel import Once
 from charts_py.renderers.repository import NO_FILES, Repository
@@ -168,6 +168,7 @@ class _ChartReviewer:
         application = change.new if chart_of(change.new) else change.old
         chart = text(application, "spec", "source", "chart")
         reason, remedy = error.clauses()
+        needs_fetch = isinstance(error, NotFetchedError)
 
         if error.is_broken and not is_at_base:
             self._risks.append(broken_source_risk(f"the chart {chart}", reason, remedy))
@@ -179,10 +180,12 @@ class _ChartReviewer:
             )
             name = ObjectId.of(change.new).name
             self._not_evaluated.append(
-                NotEvaluated(file=change.file, application=name, reason=reason, remedy=remedy)
+                NotEvaluated(
+                    file=change.file, application=name, reason=reason, remedy=remedy, needs_fetch=needs_fetch
+                )
             )
         else:
-            advice = _FETCH_ADVICE if error.remedy == FETCH_REMEDY else str(error)
+            advice = _FETCH_ADVICE if needs_fetch else str(error)
             self._unavailable_by_advice.setdefault(advice, set()).add(chart)
 
     def _changed_objects(self) -> Iterator[ChangedObject[ClusterObject]]:

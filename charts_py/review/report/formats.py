@@ -6,7 +6,6 @@ import json
 import shlex
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -15,9 +14,7 @@ from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import REVIEW_SETTINGS
 from charts_py.contract.risks import RiskRule
-from charts_py.renderers.errors import FETCH_REMEDY, NotRenderedError
 from charts_py.review.model import (
-    CONTROLLER_RESTART,
     ChangedFile,
     Effect,
     FileState,
@@ -82,9 +79,7 @@ def _object_totals(report: Report) -> str:
     for verdict in report.verdicts:
         effects[verdict.effect.value] += len(verdict.clusters)
     counts = {effect: f"{count} {effect}" for effect, count in effects.items()}
-    restarts = sum(
-        len(verdict.clusters) for verdict in report.verdicts if CONTROLLER_RESTART in verdict.detail
-    )
+    restarts = sum(len(verdict.clusters) for verdict in report.verdicts if verdict.controller_restarts)
     if restarts:
         counts[Effect.PATCHED] += f" ({restarts} then restarted by a controller)"
     listed = ", ".join(counts.values())
@@ -103,8 +98,7 @@ class UnevaluatedGroup(NamedTuple):
 
 def unevaluated_groups(report: Report) -> Iterator[UnevaluatedGroup]:
     # A long list is truncated, and most of its entries are usually remote charts.
-    _, fetch = NotRenderedError("", FETCH_REMEDY).clauses()
-    faults_first = sorted(report.not_evaluated, key=lambda entry: fetch in entry.remedy)
+    faults_first = sorted(report.not_evaluated, key=lambda entry: entry.needs_fetch)
     groups = group_by(faults_first, lambda entry: (entry.reason, entry.remedy))
     for (reason, remedy), entries in groups.items():
         files = sorted({entry.file for entry in entries})
@@ -130,7 +124,10 @@ def to_json(report: Report) -> dict[str, Any]:
     return {
         "summary": summary(report),
         "notes": list(report.notes),
-        "not_evaluated": [asdict(entry) for entry in report.not_evaluated],
+        "not_evaluated": [
+            {"file": each.file, "application": each.application, "reason": each.reason, "remedy": each.remedy}
+            for each in report.not_evaluated
+        ],
         "risks": [_risk_to_json(risk) for risk in report.risks],
         "verdicts": [_verdict_to_json(verdict) for verdict in report.verdicts],
         "suggested_waivers": [

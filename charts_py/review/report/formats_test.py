@@ -62,7 +62,7 @@ def test_many_unevaluated_changes_fit_in_a_comment():
 
 
 def test_broken_source_is_listed_before_unavailable_ones():
-    unavailable = NotEvaluated(file="a.yaml", reason="not in the cache", remedy="run again with --fetch")
+    unavailable = NotEvaluated(file="a.yaml", reason="not in the cache", remedy="fetch it", needs_fetch=True)
     broken = NotEvaluated(file="z.yaml", reason="kustomize failed", remedy="fix the source")
     groups = unevaluated_groups(Report(not_evaluated=[unavailable, broken]))
     assert [group.files for group in groups] == [["z.yaml"], ["a.yaml"]]

@@ -63,7 +63,14 @@ def kept_verdicts(verdicts: Iterable[Verdict], kept: Mapping[str, Transition]) -
 
 def _as_kept(verdict: Verdict, detail: str) -> Verdict:
     risks = tuple(_risks_after_override(verdict))
-    return replace(verdict, effect=Effect.NOT_APPLIED, detail=detail, risks=risks, kept_by_override=True)
+    return replace(
+        verdict,
+        effect=Effect.NOT_APPLIED,
+        detail=detail,
+        controller_restarts=False,
+        risks=risks,
+        kept_by_override=True,
+    )
 
 
 def _risks_after_override(verdict: Verdict) -> Iterator[Finding]:
