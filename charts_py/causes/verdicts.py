@@ -21,7 +21,7 @@ from charts_py.causes.fleet_versions import FleetVersions
 from charts_py.causes.manifest_causes import ManifestCauses
 from charts_py.causes.setting_changes import ABSENT, SettingChange
 from charts_py.contract import path_checks
-from charts_py.contract.finding import Cause
+from charts_py.contract.finding import Cause, unique_causes
 from charts_py.contract.grouping import group_by
 from charts_py.contract.repository import (
     APP,
@@ -84,15 +84,15 @@ class _UserObjects:
     def __init__(self, verdicts: Iterable[Verdict]) -> None:
         self._verdicts = [verdict for verdict in verdicts if not verdict.built_in and not verdict.changes]
         self._by_word: dict[str, list[int]] = {}
-        in_app_layer: list[str] = []
+        in_app_layer: list[Cause | str] = []
         for index, verdict in enumerate(self._verdicts):
             for word in (verdict.object.kind, verdict.object.namespace):
                 self._by_word.setdefault(word, []).append(index)
             if (containing_layer_directory(verdict.files[0]) or "").endswith("/app"):
                 in_app_layer += verdict.causes
-        self.app_layer_causes = _unique(in_app_layer)
+        self.app_layer_causes = unique_causes(in_app_layer)
 
-    def causes_of_listed(self, words: Iterable[str]) -> Iterator[str]:
+    def causes_of_listed(self, words: Iterable[str]) -> Iterator[Cause | str]:
         """Yield the causes of the objects whose kind or namespace is one of the words."""
         for index in sorted(set(chain.from_iterable(self._by_word.get(word, ()) for word in set(words)))):
             yield from self._verdicts[index].causes
@@ -170,7 +170,9 @@ class Sources:
         traced = self._with_indirect_causes(self._with_region_causes(verdicts, is_simple=is_simple))
         user_objects = _UserObjects(traced)
         return [
-            replace(verdict, causes=_unique(self._argocd_causes(verdict, user_objects, is_simple=is_simple)))
+            replace(
+                verdict, causes=unique_causes(self._argocd_causes(verdict, user_objects, is_simple=is_simple))
+            )
             if verdict.clusters[0] == ARGOCD
             else verdict
             for verdict in traced
@@ -191,25 +193,25 @@ class Sources:
         traced = []
         for verdict, occurrences in zip(verdicts, by_verdict, strict=True):
             by_region = (causes.get(occurrence, ()) for occurrence in occurrences)
-            traced.append(replace(verdict, causes=_unique(chain.from_iterable(by_region))))
+            traced.append(replace(verdict, causes=unique_causes(chain.from_iterable(by_region))))
         return traced
 
-    def _is_explained(self, occurrence: _Occurrence, causes: Sequence[str]) -> bool:
+    def _is_explained(self, occurrence: _Occurrence, causes: Sequence[Cause | str]) -> bool:
         """Return whether the causes include every edit, so that other regions cannot add one."""
         fleet = self._fleet(occurrence.environment)
         only_fleet_files = len(self._changed_sources) == len(self._changed_environments)
         if not only_fleet_files or self._fallback in causes or not fleet.edits:
             return False
-        return all(edit.region is None for edit in fleet.edits) and set(fleet.causes) <= set(causes)
+        return all(edit.region is None for edit in fleet.edits) and set(fleet.causes) <= set(map(str, causes))
 
     def _trace(
         self, occurrences: Iterable[_Occurrence], *, is_simple: bool
-    ) -> dict[_Occurrence, tuple[str, ...]]:
+    ) -> dict[_Occurrence, tuple[Cause | str, ...]]:
         """Trace one region at a time, so that only its objects are in memory."""
         causes = {}
         for in_region in group_by(occurrences, lambda occurrence: occurrence.cluster).values():
             for occurrence in in_region:
-                causes[occurrence] = _unique(self._region_causes(occurrence, is_simple=is_simple))
+                causes[occurrence] = unique_causes(self._region_causes(occurrence, is_simple=is_simple))
             for replay in self._replays.values():
                 replay.release_objects()
         return causes
@@ -304,7 +306,7 @@ class Sources:
 
     def _with_indirect_causes(self, verdicts: list[Verdict]) -> list[Verdict]:
         """Pass causes on to the old object of a rename, and to workloads with a new checksum."""
-        inherited: dict[int, list[str]] = {}
+        inherited: dict[int, list[Cause | str]] = {}
         for new, old in find_renames(verdicts).items():
             if verdicts[old].causes == (self._fallback,):
                 inherited[old] = list(verdicts[new].causes)
@@ -313,7 +315,7 @@ class Sources:
         result = list(verdicts)
         for index, causes in inherited.items():
             own = [cause for cause in verdicts[index].causes if cause != self._fallback]
-            result[index] = replace(verdicts[index], causes=_unique((*own, *causes)))
+            result[index] = replace(verdicts[index], causes=unique_causes((*own, *causes)))
         return result
 
     def _name(self, path: str) -> str:
@@ -487,7 +489,3 @@ def _is_copied(edit: SettingChange, verdict: Verdict) -> bool:
         ):
             return True
     return False
-
-
-def _unique(causes: Iterable[Cause | str]) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(map(str, causes)))

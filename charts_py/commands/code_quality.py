@@ -6,7 +6,6 @@ import argparse
 import hashlib
 import json
 import posixpath
-import re
 import sys
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -25,7 +24,6 @@ HELP = "convert the --json output of synth or diff on standard input to a GitLab
 EXAMPLE = "novacron diff --json | novacron code-quality > code-quality.json"
 
 _SEVERITIES: Final = {"notice": "info", "warning": "major", "danger": "critical", "error": "blocker"}
-_CAUSE: Final = re.compile(r"(?P<file>.+?):(?P<line>\d+)(:|$)")
 _FLEET: Final = {"file": "fleet"}
 """The location of an issue that has no known source line. GitLab requires a path and a line."""
 
@@ -88,8 +86,7 @@ def _entries(output: Mapping[str, Any]) -> Iterator[tuple[str, str, str, Mapping
 
 
 def _risks(verdict: Mapping[str, Any]) -> Iterator[tuple[str, str, str, Mapping[str, Any]]]:
-    causes = [match.groupdict() for match in map(_CAUSE.match, verdict["causes"]) if match]
-    location = causes[0] if causes else _FLEET
+    location = next(iter(verdict["cause_lines"]), _FLEET)
     subject = f"{verdict['object']} in {', '.join(verdict['clusters'])}"
     if verdict["effect"] == Effect.REFUSED:
         yield "update-refused", "error", f"{subject}: {verdict['effect']}: {verdict['words']}", location

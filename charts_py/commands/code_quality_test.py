@@ -22,7 +22,7 @@ REFUSED = {
     "effect": "refused by the API server",
     "words": "spec.clusterIP is immutable",
     "risks": [],
-    "causes": ["the NovaCron version", "fleet/lab.yaml:7:3: patches"],
+    "cause_lines": [{"file": "fleet/lab.yaml", "line": 7}],
 }
 
 

@@ -11,7 +11,7 @@ from charts_py.causes.verdicts import Sources
 from charts_py.commands.diff_waivers import waive_fleet_risk, waive_fleet_risks
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, text
-from charts_py.contract.finding import Finding
+from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, layer_directory
@@ -144,14 +144,16 @@ def _with_causes(
         if transition.edits_override:
             by_application[names.region_application(*transition.place)] = _override_edits(transition, sources)
 
+    def edits_of(path: str) -> tuple[Cause, ...]:
+        return causes.get(directory_among(path, causes), ())
+
     attributed, others = [], []
     for verdict in verdicts:
         if _changes_only_the_commit(verdict) and by_application.get(verdict.object.name):
             attributed.append(replace(verdict, causes=by_application[verdict.object.name]))
             continue
-        for edits, part in split_by_file(
-            verdict, lambda path: causes.get(directory_among(path, causes))
-        ).items():
+        for part in split_by_file(verdict, lambda path: tuple(map(str, edits_of(path)))).values():
+            edits = edits_of(part.files[0])
             if edits and not part.kept_by_override:
                 attributed.append(replace(with_override_advice(part), causes=edits))
             else:
@@ -165,12 +167,12 @@ def _changes_only_the_commit(verdict: Verdict) -> bool:
     return verdict.changes[0].is_under("spec.source.targetRevision")
 
 
-def _override_edits(transition: Transition, sources: Sources) -> tuple[str, ...]:
+def _override_edits(transition: Transition, sources: Sources) -> tuple[Cause, ...]:
     environment, region, layer = transition.place
     regions = (region,) if transition.edits_override else transition.old_pin.held_by
     directories = [layer_directory(environment, name, layer) for name in regions]
     if entries := [entry for entry in sources.override_entries if entry.directory in directories]:
-        return tuple(str(entry.cause) for entry in entries)
+        return tuple(entry.cause for entry in entries)
 
     settings = [("argocd", "layers", layer, "overrides", name) for name in regions]
     for fleet in sources.changed_fleet_files():
@@ -180,7 +182,7 @@ def _override_edits(transition: Transition, sources: Sources) -> tuple[str, ...]
             for edit in fleet.edits:
                 if any(path[: len(edit.path)] == edit.path for path in settings):
                     edits.append(edit)
-            return tuple(str(fleet.cause(edit)) for edit in edits or fleet.edits)
+            return tuple(fleet.cause(edit) for edit in edits or fleet.edits)
     return ()
 
 

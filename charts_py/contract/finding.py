@@ -10,7 +10,7 @@ from __future__ import annotations
 import builtins
 import dataclasses
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from enum import Enum, StrEnum, auto
 from typing import Final
@@ -87,6 +87,11 @@ class Cause:
 
 def cause_at(file: str, mark: tuple[int, int], path: str) -> Cause:
     return Cause(file=file, line=mark[0], column=mark[1], path=path)
+
+
+def unique_causes(causes: Iterable[Cause | str]) -> tuple[Cause | str, ...]:
+    """Drop the repeated causes. Unlike in a set, two paths at one location are different causes."""
+    return tuple({str(cause): cause for cause in causes}.values())
 
 
 def called_from(callers: Sequence[str]) -> str:

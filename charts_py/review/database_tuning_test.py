@@ -47,12 +47,12 @@ def generated(server, configuration):
 )
 def test_postgresql_restarts_only_for_a_new_value_that_it_reads_at_startup(old, new, detail):
     (verdict,) = verdicts(generated("postgresql", old), generated("postgresql", new))
-    assert verdict.detail == detail
+    assert (verdict.detail, verdict.controller_restarts) == (detail, detail.startswith(RESTART))
 
 
 def test_redis_directive_restarts_the_pods():
     result = verdicts(generated("redis", ""), generated("redis", "maxmemory-policy: allkeys-lfu"))
-    assert [each.object.kind for each in result if each.detail == CONTROLLER_RESTART] == ["RedisCluster"]
+    assert [each.object.kind for each in result if each.controller_restarts] == ["RedisCluster"]
 
 
 def test_annotation_that_the_redis_operator_ignores_restarts_nothing():

@@ -13,7 +13,7 @@ from functools import cached_property
 from typing import Any, Final, NamedTuple, Protocol
 
 from charts_py.contract.accessors import value_at, walk_mappings
-from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.finding import Cause, Finding, Severity
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.inputs.positions import KeyPath
@@ -271,8 +271,8 @@ class Verdict:
     """Whether the object's controller restarts its pods after the patch."""
     changes: tuple[Change, ...]
     risks: tuple[Finding, ...] = ()
-    causes: tuple[str, ...] = ()
-    """Every source line that contributed, as `file:line:column: path`, or a cause outside the fleet."""
+    causes: tuple[Cause | str, ...] = ()
+    """Every source line that contributed. A text names a whole file, or a cause outside the fleet."""
     argocd_clusters: tuple[str, ...] = ()
     """The names of these clusters in Argo CD, in the same order; "" for Argo CD itself."""
     files: tuple[str, ...] = ()

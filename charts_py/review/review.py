@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.finding import Finding, Severity, unique_causes
 from charts_py.inputs.redactor import CleanValues, Redactor
 from charts_py.review.change import changes
 from charts_py.review.effect import EffectPredictor
@@ -84,7 +84,7 @@ def _verdict(group: Sequence[_Prediction], risks: tuple[Finding, ...], redactor:
     old, new = redactor.redact(first.old), redactor.redact(first.new)
     has_secrets = old is not first.old or new is not first.new
     hide = redactor.redact_message
-    causes = dict.fromkeys(cause for prediction in group for cause in prediction.source.causes)
+    causes = unique_causes(cause for prediction in group for cause in prediction.source.causes)
     # Several files can define one object.
     group = list({(each.review.cluster, each.source.pair.latest.key): each for each in group}.values())
     return Verdict(
@@ -97,7 +97,7 @@ def _verdict(group: Sequence[_Prediction], risks: tuple[Finding, ...], redactor:
         controller_restarts=group[0].controller_restarts,
         changes=changes(old, new) if has_secrets and first.changes else first.changes,
         risks=tuple(replace(risk, problem=hide(risk.problem), fix=hide(risk.fix)) for risk in risks),
-        causes=tuple(causes),
+        causes=causes,
         moves=first.moves,
         built_in=first.built_in,
         no_longer_synced=first.no_longer_synced,

@@ -8,7 +8,7 @@ from typing import Any, Generic
 
 from charts_py.contract.argocd import pruning
 from charts_py.contract.argocd.application import ArgoApplication
-from charts_py.contract.finding import Finding
+from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule
 from charts_py.inputs.positions import KeyPath
@@ -80,7 +80,7 @@ class ChangedObject(Generic[Object_co]):
     review: ObjectReview
     fingerprint: str
     """Equal for two objects if their changes, or their added or removed manifests, are equal."""
-    causes: tuple[str, ...] = ()
+    causes: tuple[Cause | str, ...] = ()
     disproved: RiskRule | None = None
     """A risk that the object suggests, and that its sources rule out."""
 

@@ -61,7 +61,7 @@ class Causes:
 
     def of_change(
         self, old: PlacedManifest | None, new: PlacedManifest | None, changes: Sequence[Change]
-    ) -> list[str]:
+    ) -> Sequence[Cause | str]:
         placed = new or old
         assert placed is not None
         if placed.document.written is not None and placed.generated is None:
@@ -91,26 +91,26 @@ class Causes:
                 files |= self._changed_definitions(side)
         return files or inputs
 
-    def _best_lines(self, files: Sequence[str], words: set[str]) -> list[str]:
+    def _best_lines(self, files: Sequence[str], words: set[str]) -> list[Cause]:
         """Return the edited lines that contain one of the words, or else the first one of each file."""
         matching = []
-        first_lines: dict[str, str] = {}
+        first_lines: dict[str, Cause] = {}
         for path in files:
             for number, line in self._edited_lines(path):
-                first_lines.setdefault(path, f"{path}:{number}")
+                first_lines.setdefault(path, Cause(file=path, line=number))
                 if any(word in line for word in words):
-                    matching.append(f"{path}:{number}")
+                    matching.append(Cause(file=path, line=number))
         return matching or list(first_lines.values())
 
     def _of_written(
         self, placed: PlacedManifest, changes: Sequence[Change], *, is_removed: bool
-    ) -> Iterator[str]:
+    ) -> Iterator[Cause]:
         revision = self._before if is_removed else self._after
         if not changes:
-            yield str(replace(locate(revision, placed, ""), path="removed" if is_removed else ""))
+            yield replace(locate(revision, placed, ""), path="removed" if is_removed else "")
         for change in changes[:_MAX_CAUSES]:
             steps = change.steps[:-1] if change.op == "remove" else change.steps
-            yield str(replace(locate(revision, placed, field_name(steps)), path=change.path))
+            yield replace(locate(revision, placed, field_name(steps)), path=change.path)
 
     def _changed_inputs(self, placed: PlacedManifest) -> frozenset[str]:
         return self._changed_paths & placed.target.inputs if placed.target is not None else frozenset()

@@ -90,7 +90,7 @@ def _entry(entry: grouping.Entry, limit: int | None) -> Iterator[StyledLine]:
     if entry.hides_secrets:
         notes.append(f"secret values are hidden; they are in {entry.first.files[0]}")
     if entry.causes:
-        notes.append(f"cause: {join_truncated(entry.causes, limit and 10)}")
+        notes.append(f"cause: {join_truncated(list(map(str, entry.causes)), limit and 10)}")
     yield from (_line(f"    {note}") for note in notes)
     yield from _diff(entry.diff)
 
@@ -113,7 +113,7 @@ def _routine(entries: Iterable[grouping.Entry]) -> Iterator[StyledLine]:
         else:
             yield _line(f"    {join_truncated(entry.kinds, _MAX_LISTED)}")
         if entry.causes:
-            yield _line(f"    cause: {join_truncated(entry.causes, _MAX_NAMES)}")
+            yield _line(f"    cause: {join_truncated(list(map(str, entry.causes)), _MAX_NAMES)}")
         yield from (("", f"    {_RUN_FULL}"), _BLANK)
 
 

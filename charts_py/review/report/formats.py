@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.finding import Cause, Finding, Severity
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import REVIEW_SETTINGS
@@ -161,8 +161,13 @@ def _verdict_to_json(verdict: Verdict) -> dict[str, Any]:
         "manifest": None if verdict.old and verdict.new else verdict.new or verdict.old,
         "diff": "\n".join(map(str, verdict.diff)),
         "risks": [_risk_to_json(risk) for risk in verdict.risks],
-        "cause": next(iter(verdict.causes), None),
-        "causes": list(verdict.causes),
+        "cause": next(map(str, verdict.causes), None),
+        "causes": list(map(str, verdict.causes)),
+        "cause_lines": [
+            {"file": each.file, "line": each.line}
+            for each in verdict.causes
+            if isinstance(each, Cause) and each.line
+        ],
     }
 
 

@@ -406,10 +406,8 @@ def _notes(entry: grouping.Entry, names: _NameFormatter) -> list[str]:
 
 
 def _cause_notes(entry: grouping.Entry, names: _NameFormatter) -> list[str]:
-    causes = names.codes(
-        entry.causes, lambda cause: code(cause) if ":" in cause else prose(cause), limit=_MAX_LISTED
-    )
-    return [f"Cause: {causes}"] if causes else []
+    causes = [prose(cause) if isinstance(cause, str) else code(str(cause)) for cause in entry.causes]
+    return [f"Cause: {names.codes(causes, str, limit=_MAX_LISTED)}"] if causes else []
 
 
 def _details(summary: str, body: str, *, is_open: bool = False) -> str:

@@ -9,7 +9,7 @@ from html.parser import HTMLParser
 import pytest
 import yaml
 
-from charts_py.contract.finding import Finding
+from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.risks import RiskRule
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.review.fleet.files import review_files
@@ -164,12 +164,16 @@ def test_hostile_names_and_values_are_not_rendered_as_markup():
     )
     report = make_report((None, new))
     shown = RenderedMarkdown(
-        markdown(replace(report, verdicts=[replace(report.verdicts[0], causes=(f"{HOSTILE}:1:1",))]))
+        markdown(
+            replace(
+                report, verdicts=[replace(report.verdicts[0], causes=(Cause(file=HOSTILE, line=1), HOSTILE))]
+            )
+        )
     )
     assert not shown.tags & {"a", "img", "em"}
     assert not re.search(r"[@#|&]|:\+1:|example", shown.outside_code)
     # In the title, the cause, the object of both risks, the text of one, and twice in the diff.
-    assert shown.text.count(HOSTILE) == 7
+    assert shown.text.count(HOSTILE) == 8
     assert to_html(report).count("<script") == 2
 
 

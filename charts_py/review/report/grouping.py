@@ -10,7 +10,7 @@ from functools import cached_property
 from itertools import chain
 from typing import Final, NamedTuple
 
-from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.finding import Cause, Finding, Severity, unique_causes
 from charts_py.contract.grouping import group_by
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import qualified_kind
@@ -103,9 +103,9 @@ class Entry:
         return max(verdict.severity for verdict in (*self.verdicts, *self.replaced))
 
     @property
-    def causes(self) -> tuple[str, ...]:
+    def causes(self) -> tuple[Cause | str, ...]:
         causes = (verdict.causes for verdict in (*self.verdicts, *self.replaced))
-        return tuple(dict.fromkeys(chain.from_iterable(causes)))
+        return unique_causes(chain.from_iterable(causes))
 
     @property
     def is_whole_object(self) -> bool:
