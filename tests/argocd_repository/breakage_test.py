@@ -199,6 +199,23 @@ def test_change_has_exactly_the_expected_finding(repository, case):
     assert risks(compare(repository, before, after)) == {expected} - {None}
 
 
+@pytest.mark.parametrize(
+    ("old", "new", "is_new"),
+    [
+        ("env: [{name: A}, {name: A}]", "env: [{name: B}, {name: A}, {name: A, value: x}]", False),
+        ("env: [{name: A}, {name: A}]", "env: [{name: A}, {name: A}, {name: B}, {name: B}]", True),
+        ("imagePullPolicy: Rarely", "imagePullPolicy: Often", True),
+        (
+            "resources: {limits: {cpu: 1}, requests: {cpu: 3}}",
+            "resources: {limits: {cpu: 1}, requests: {cpu: 2}}",
+            False,
+        ),
+    ],
+)
+def test_fault_at_a_field_that_already_failed_is_new_only_if_its_value_is(repository, old, new, is_new):
+    assert bool(risks(compare(repository, [web(old)], [web(new)]))) is is_new
+
+
 def test_secret_that_is_not_pruned_breaks_nothing(repository):
     assert not risks(compare(repository, [READER, SECRET], [READER], policy={"automated": {}}))
 

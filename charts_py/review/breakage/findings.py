@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Final, NamedTuple
 
-from charts_py.contract.accessors import text
+from charts_py.contract.accessors import text, value_at_field
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.finding import Finding
@@ -65,6 +65,8 @@ class Fault:
     """A finding that can be recognized in another revision."""
 
     finding: Finding
+    manifest: Manifest | None = field(compare=False)
+    """The finding's object."""
 
     @property
     def target(self) -> ObjectId | None:
@@ -83,7 +85,11 @@ class Fault:
             return self.place, self.target
         if finding.missing:
             return self.place, _KUSTOMIZE_HASH.sub("", f"{finding.target} {finding.missing}")
-        return self.place, finding.problem  # It only tells the faults of one place apart.
+
+        # An edit elsewhere in a rejected section or list does not make the fault a new one.
+        value = value_at_field(self.manifest, finding.field)
+        scalar = "" if isinstance(value, dict | list) else repr(value)
+        return self.place, finding.defect, finding.rejected, scalar
 
 
 class RevisionView(ClusterView):
@@ -106,7 +112,10 @@ class RevisionView(ClusterView):
         return violation(owner, field, f"no manifest creates {target}", target=target)
 
     def faults(self, rules: Iterable[Rule]) -> Iterator[Fault]:
-        return (Fault(finding) for rule in rules for finding in rule.findings(self))
+        return (self.fault(finding) for rule in rules for finding in rule.findings(self))
+
+    def fault(self, finding: Finding) -> Fault:
+        return Fault(finding, self.by_id.get(finding.object))
 
 
 def named_references(manifest: Manifest | None) -> set[ObjectId]:
@@ -177,7 +186,7 @@ class ValidatedChange:
             rule for rule in RULES.values() if rule.per_object
         )
 
-        yield from map(Fault, self._schema_findings(view))
+        yield from map(view.fault, self._schema_findings(view))
 
     def _schema_findings(self, view: RevisionView) -> Iterator[Finding]:
         """Check the changed objects, and the objects whose CRD changes."""

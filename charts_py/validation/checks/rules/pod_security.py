@@ -76,4 +76,4 @@ def pod_security_level_invalid(view: ClusterView) -> Iterator[Finding]:
         if level and level not in LEVELS:
             problem = f"{level!r} is not a valid Pod Security level"
             fix = f"use one of {', '.join(LEVELS)}"
-            yield violation(identity, f"metadata.labels[{ENFORCE}]", problem, fix)
+            yield violation(identity, f"metadata.labels[{ENFORCE}]", problem, fix, rejected=[level])

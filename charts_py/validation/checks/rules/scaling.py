@@ -100,7 +100,9 @@ def scale_target_shared(view: ClusterView) -> Iterator[Finding]:
             other = first.setdefault(target, identity)
             if other != identity:
                 problem = f"{target} is already scaled by {other}, so the two autoscalers would conflict"
-                yield violation(identity, target_field(identity), problem, "remove one of them")
+                yield violation(
+                    identity, target_field(identity), problem, "remove one of them", rejected=[str(target)]
+                )
 
 
 @rule("vpa-beside-hpa", RuleSeverity.STYLE)
@@ -149,7 +151,9 @@ def pdb_overlap(view: ClusterView) -> Iterator[Finding]:
                 f"the pods of {pod.owner} are also covered by {owners[0]}. A pod with two budgets cannot be "
                 "evicted, which blocks node drains"
             )
-            yield violation(identity, "spec.selector", problem, "remove one budget")
+            yield violation(
+                identity, "spec.selector", problem, "remove one budget", rejected=[str(pod.owner)]
+            )
 
 
 @rule("hpa-bounds-invalid", RuleSeverity.ERROR, refused=True)
@@ -163,7 +167,7 @@ def hpa_bounds_invalid(view: ClusterView) -> Iterator[Finding]:
         if isinstance(high, int) and not lowest <= low <= high:
             problem = f"{minimum} {low} and {maximum} {high} are not a valid range"
             fix = f"set {minimum} to at least {lowest} and at most {maximum}"
-            yield violation(identity, f"spec.{minimum}", problem, fix)
+            yield violation(identity, f"spec.{minimum}", problem, fix, rejected=[str(high)])
 
 
 def _can_scale_to_zero(view: ClusterView, autoscaler: Manifest) -> bool:

@@ -77,7 +77,7 @@ def list_entry_repeated(view: ClusterView) -> Iterator[Finding]:
             for field, key_text in _duplicate_entries(manifest.get("spec"), identity.kind, "spec"):
                 refuser = "server-side apply" if LENIENT_LIST.fullmatch(field) else "the API server"
                 problem = f"the list already has an entry with {key_text}, and {refuser} rejects duplicates"
-                yield violation(identity, field, problem, "remove one of them")
+                yield violation(identity, field, problem, "remove one of them", rejected=[key_text])
 
 
 def _duplicate_entries(value: Any, kind: str, path: str) -> Iterator[tuple[str, str]]:
