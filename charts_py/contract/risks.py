@@ -129,8 +129,8 @@ class RiskRule(StrEnum):
     DEPENDENCY_REMOVED = (
         "dependency-removed",
         WARNING,
-        "A secret, secret store, certificate or issuer is removed. For a secret that no manifest names, this "
-        "is a notice.",
+        "A secret, secret store, certificate or issuer is removed. For a secret that no manifest names, "
+        "or a store or issuer whose users are removed too, this is a notice.",
     )
     DNS_OWNER_CHANGED = (
         "dns-owner-changed",

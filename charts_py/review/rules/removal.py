@@ -51,11 +51,6 @@ _AUTOSCALER: Final = Finding(
     "the workload keeps its current number of pods, and starts with one pod in a new cluster",
     "make sure that another autoscaler takes over, or set spec.replicas to the current number of pods",
 )
-_RENEWAL: Final = Finding(
-    RiskRule.DEPENDENCY_REMOVED,
-    "the Secrets that depend on it are no longer renewed",
-    "make sure that no pod uses those Secrets",
-)
 _ADMISSION: Final = Finding(
     RiskRule.ADMISSION_WEAKENED,
     "the API server accepts the requests that it rejected",
@@ -124,13 +119,6 @@ _RISK_BY_KIND: Final[Mapping[str, Finding]] = {
             *(f"{kind}.gateway.networking.k8s.io" for kind in ("Gateway", "HTTPRoute")),
         ),
         _ROUTE,
-    ),
-    **dict.fromkeys(
-        (
-            *(f"{kind}.external-secrets.io" for kind in ("ClusterSecretStore", "SecretStore")),
-            *(f"{kind}.cert-manager.io" for kind in ("Certificate", "ClusterIssuer", "Issuer")),
-        ),
-        _RENEWAL,
     ),
     **dict.fromkeys(
         (

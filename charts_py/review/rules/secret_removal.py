@@ -1,8 +1,8 @@
-"""The risk of deleting a Secret, or the ExternalSecret that creates it."""
+"""The risk of deleting a Secret, or an object that creates or renews it."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any, Final
 
@@ -16,6 +16,10 @@ from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.rule_registry import on_prune
 
 _SECRET_KINDS: Final = ("Secret", "ExternalSecret.external-secrets.io")
+_PROVIDER_KINDS: Final = (
+    *(f"{kind}.external-secrets.io" for kind in ("ClusterSecretStore", "SecretStore")),
+    *(f"{kind}.cert-manager.io" for kind in ("ClusterIssuer", "Issuer")),
+)
 _ANY_NAMESPACE: Final = "*"
 _ARGOCD_LABEL: Final = "argocd.argoproj.io/secret-type"
 """Argo CD finds its Secrets by this label instead of by name."""
@@ -34,6 +38,56 @@ _POSSIBLY_IN_USE: Final = Finding(
     "the Secret is deleted, and an Application that was not rendered may use it",
     "make sure that no Application reads it",
 )
+_RENEWAL: Final = Finding(
+    RiskRule.DEPENDENCY_REMOVED,
+    "the Secrets that depend on it are no longer renewed",
+    "make sure that no pod uses those Secrets",
+)
+_NO_DEPENDENTS: Final = Finding(
+    RiskRule.DEPENDENCY_REMOVED,
+    "it is deleted, and no remaining manifest names it",
+    "make sure that no Helm add-on or other client uses it",
+    severity=Severity.NOTICE,
+)
+
+
+@on_prune
+def renewal_ends(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
+    if review.is_a("Certificate.cert-manager.io"):
+        yield _RENEWAL
+    elif review.is_a(*_PROVIDER_KINDS):
+        yield _NO_DEPENDENTS if _loses_its_dependents(review.object, cluster) else _RENEWAL
+
+
+def _loses_its_dependents(provider: ObjectId, cluster: ClusterChange) -> bool:
+    """A store or issuer that no manifest named before the change probably has users outside Git."""
+
+    def is_among(named: set[tuple[str, str]]) -> bool:
+        return any(
+            name == provider.name and (not provider.namespace or namespace in ("", provider.namespace))
+            for namespace, name in named
+        )
+
+    before, after = cluster.index(_providers_before_and_after)
+    return cluster.is_complete and is_among(before) and not is_among(after)
+
+
+def _providers_before_and_after(cluster: ClusterChange) -> tuple[set[tuple[str, str]], set[tuple[str, str]]]:
+    replaced = (review.old for review in cluster.all_changed() if review.old is not None)
+    return set(_named_providers(replaced)), set(_named_providers(cluster.all_remaining()))
+
+
+def _named_providers(manifests: Iterable[Manifest]) -> Iterator[tuple[str, str]]:
+    """Yield each name that can mean a store or an issuer, after the namespace of the object that has it."""
+    for manifest in manifests:
+        identity = ObjectId.of(manifest)
+        if qualified_kind(identity) == CRD:
+            continue
+        for path, fields in walk_mappings(manifest):
+            for key, value in fields.items():
+                field = f"{path}.{key}".lower()
+                if isinstance(value, str) and ("storeref" in field or "issuer" in field):
+                    yield identity.namespace, value
 
 
 @on_prune

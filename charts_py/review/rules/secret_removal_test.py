@@ -39,6 +39,36 @@ def test_removal_of_a_secret_that_argocd_selects_by_label_is_a_warning():
     assert ratings([secret], []) == {"warning dependency-removed"}
 
 
+@pytest.mark.parametrize(
+    ("provider", "user", "body"),
+    [
+        ("SecretStore", "ExternalSecret", "spec: {secretStoreRef: {name: vault}}"),
+        ("SecretStore", "ExternalSecret", "spec: {data: [sourceRef: {storeRef: {name: vault}}]}"),
+        ("SecretStore", "PushSecret", "spec: {secretStoreRefs: [name: vault]}"),
+        ("Issuer", "Certificate", "spec: {issuerRef: {name: vault}}"),
+    ],
+)
+def test_removed_store_or_issuer_is_a_notice_only_if_its_users_are_removed_too(provider, user, body):
+    group = "cert-manager.io" if provider == "Issuer" else "external-secrets.io"
+    removed = manifest(f"{provider}.{group}", "vault")
+    first, second = (manifest(f"{user}.{group}", name, body) for name in "ab")
+    elsewhere = manifest(f"{user}.{group}", "a", body, "other")
+
+    assert ratings([removed, first, elsewhere], [elsewhere], provider) == {"notice dependency-removed"}
+    assert "warning dependency-removed" in ratings([removed, first, second], [second], provider)
+    assert ratings([removed], [], provider) == {"warning dependency-removed"}
+
+
+def test_removed_cluster_issuer_is_a_warning_while_an_ingress_in_any_namespace_names_it():
+    issuer = manifest("ClusterIssuer.cert-manager.io", "acme", namespace="")
+    annotations = {"cert-manager.io/cluster-issuer": "acme"}
+    first, second = (
+        manifest("Ingress.networking.k8s.io", "web", namespace=name, annotations=annotations) for name in "ab"
+    )
+    assert "warning dependency-removed" in ratings([issuer, first, second], [second], "ClusterIssuer")
+    assert ratings([issuer, first, second], [], "ClusterIssuer") == {"notice dependency-removed"}
+
+
 def test_removed_chart_is_not_blamed_for_the_namesake_that_another_chart_uses():
     others = [
         manifest("Secret", "web", namespace="other"),
