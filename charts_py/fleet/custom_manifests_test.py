@@ -133,6 +133,7 @@ def test_duplicate_object_in_region_is_reported_with_both_files(fleet: Path) -> 
             f"{BANNER}---\nkind: Secret\n",
             "x.yaml:6:1: not a Kubernetes object: apiVersion, kind",
         ),
+        ("lab/x.yaml", BANNER.replace("ConfigMap", "Config Map"), "x.yaml:1:1: kind 'Config Map' must start"),
         ("lab/x.yaml", "kind: List\nitems: 5\n", "x.yaml:1:1: not a Kubernetes object: apiVersion, kind"),
         (
             "lab/x.yaml",

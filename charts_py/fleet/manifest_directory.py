@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from charts_py.contract import path_checks
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.schema.patterns import DNS_LABEL
+from charts_py.contract.schema.patterns import DNS_LABEL, KIND
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet import kustomize
 from charts_py.fleet.manifest_file import SUFFIXES, read_documents
@@ -244,6 +244,10 @@ def _parse_documents(
     for line, value in read_documents(data, name, problems, refuse_ambiguities=not is_built):
         try:
             manifest = normalize_manifest(value)
+            if not matches(KIND, manifest["kind"]):
+                raise ValueError(
+                    f"kind {manifest['kind']!r} must start with a letter and contain only letters and digits"
+                )
         except ValueError as error:
             problems.append(file_problem(name, str(error), line=line, column=1))
         else:

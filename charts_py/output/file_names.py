@@ -9,11 +9,12 @@ from urllib.parse import quote, unquote
 
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.schema.patterns import KIND
 
 MAX_NAME_BYTES = 255
 """The file name limit of ext4, XFS, APFS and NTFS."""
 
-_KIND = re.compile(r"[A-Za-z][A-Za-z0-9]*")
+_KIND = re.compile(KIND)
 _SUFFIX = ".yaml"
 
 

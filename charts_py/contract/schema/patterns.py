@@ -7,6 +7,8 @@ from typing import Final
 DNS_LABEL: Final = r"^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"
 """RFC 1123 label: namespaces, services, regions."""
 
+KIND: Final = r"^[A-Za-z][A-Za-z0-9]*$"
+
 DNS_NAME: Final = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$"
 """RFC 1123 subdomain: hosts and most object names."""
 
