@@ -129,3 +129,20 @@ def test_namespace_that_a_guessed_cluster_uses_exists(repository, namespace, war
     before = {f"out/{cluster}/web.yaml": deployment(namespace="shop") for cluster in ("eu", "us")}
     report = repository.diff(before, {"out/api.yaml": deployment(name="api", namespace=namespace)})
     assert len(risks(report, "finding-introduced")) == warnings
+
+
+def test_renamed_directory_of_applications_stays_the_same_cluster(repository):
+    def environment(name, directory):
+        root = application(directory, name="root")
+        shop = application(f"out/{name}")
+        for each in (root, shop):
+            each["spec"]["destination"] = {"name": "in-cluster", "namespace": "shop"}
+        return {
+            f"root-{name}.yaml": root,
+            f"{directory}/shop.yaml": shop,
+            f"out/{name}/web.yaml": deployment(),
+        }
+
+    before = {**environment("dev", "apps/development"), **environment("prod", "apps/production")}
+    report = repository.diff(before, {"apps/development/shop.yaml": None, **environment("dev", "apps/dev")})
+    assert report["verdicts"] == []

@@ -260,7 +260,9 @@ class ClusterPlacement:
         repeated: list[Collection[str]] = []
         for revision in self.revisions:
             repeated += self._files_of_namesakes(revision)
-        return name_roots(roots_by_repetition(repeated, min_shared=1), repeated, self.directory)
+        names = name_roots(roots_by_repetition(repeated, min_shared=1), repeated, self.directory)
+        moves = _moved_roots(self.revisions[0], self.revisions[-1], names)
+        return {root: names[moves.get(root, root)] for root in names}
 
     def _files_of_namesakes(self, revision: RepositoryRevision) -> Iterator[set[str]]:
         """Yield, for each name, the files that define different Applications or ApplicationSets with it."""
@@ -307,6 +309,24 @@ def _names_by_address(revisions: Iterable[RepositoryRevision]) -> dict[str, str]
                 address = {"spec": {"destination": {"server": cluster.server}}}
                 names[ArgoApplication(manifest=address).destination] = cluster.name
     return names
+
+
+def _moved_roots(
+    before: RepositoryRevision, after: RepositoryRevision, roots: Collection[str]
+) -> dict[str, str]:
+    """Return the new path of each root that was renamed. The same parent still syncs its Applications."""
+
+    def roots_by_child(revision: RepositoryRevision) -> dict[Hashable, str]:
+        return {
+            (parent.file, parent.identity, application.identity): innermost(application.file, roots)
+            for application in revision.applications
+            if (parent := application.definition.parent) is not None
+        }
+
+    old, new = roots_by_child(before), roots_by_child(after)
+    gone = set(old.values()) - set(new.values()) - {""}
+    added = set(new.values()) - set(old.values()) - {""}
+    return {root: new[child] for child, root in old.items() if root in gone and new.get(child) in added}
 
 
 def _file_of_instance(application: DiscoveredApplication) -> str:
