@@ -119,3 +119,17 @@ def test_repository_without_applications_gets_one_message(repository):
     (reason,) = {entry["reason"] for entry in report["not_evaluated"]}
     assert "are defined elsewhere" in reason
     assert (report["notes"], report["suggested_settings"]) == ([], "")
+
+
+def test_unchanged_root_that_needs_an_ignored_file_gets_its_exclusion_printed(repository):
+    patch = {"target": {"kind": "Application"}, "patch": "[{op: add, path: /spec/source/path, value: other}]"}
+    bootstrap = {
+        "bootstrap/kustomization.yaml": {"resources": ["root.yaml", "token.yaml"], "patches": [patch]},
+        "bootstrap/root.yaml": application("apps", name="root"),
+    }
+    draft = {"out/shop/draft.yaml": deployment(name="draft")}
+    report = repository.diff({**KUSTOMIZED, **bootstrap}, draft)
+    assert (report["suggested_settings"], repository.diff_exit_code()) == ("exclude: [bootstrap]\n", 1)
+
+    repository.diff({SETTINGS: report["suggested_settings"], **dict.fromkeys(draft)}, draft)
+    assert repository.diff_exit_code() == 0

@@ -112,6 +112,13 @@ def _unrendered_source(revision: RepositoryRevision, target: Target) -> Iterator
     error = revision.reader.output(target).error
     if error is not None and not _has_only_written_sources(revision, target):
         obstacle = render_obstacle(target, error)
+        # An unchanged root can need a file that Git ignores, and would then block every unread file.
+        is_unchanged_root = target.application is None and revision.run.changed_paths.isdisjoint(
+            target.inputs
+        )
+        can_be_excluded = not target.depends_on_installation and target.directory != "."
+        if is_unchanged_root and error.is_broken and can_be_excluded:
+            obstacle = replace(obstacle, suggestion=suggestions.exclusion(target.directory))
         reason = f"the Applications of {revision.file_of(target)} may read the file, but {obstacle.reason}"
         yield UnknownReader(replace(obstacle, reason=reason), sources_at(revision, _ANYWHERE))
 
