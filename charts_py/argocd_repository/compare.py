@@ -75,7 +75,7 @@ def compare_directory(
         report = build_report(selection, files, [pair.latest for pair in pairs], verdicts, full=full)
         report = replace(report, base=base, notes=[*report.notes, *comparison.neighbors.notes()])
         report = with_chart_updates(report, selection, placement)
-        report = with_unused_inputs(report, selection, effective_settings)
+        report = with_unused_inputs(report, selection)
 
     report = waivers.apply(report, effective_settings)
     return waivers.with_settings_change(report, old_file, new_file)

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from charts_py.argocd_repository.revision import RepositoryRevision
-from charts_py.argocd_repository.settings import Settings
 from charts_py.argocd_repository.step4_sources.reader import with_built_in_apis
 from charts_py.argocd_repository.step4_sources.targets import Target
 from charts_py.argocd_repository.step5_objects.selection import Selection
@@ -20,7 +19,7 @@ from charts_py.review.unused_inputs.model import SourceChange, SourceVersion
 from charts_py.review.unused_inputs.repeated_keys import newly_repeated, repetition_risk
 
 
-def with_unused_inputs(report: Report, selection: Selection, settings: Settings) -> Report:
+def with_unused_inputs(report: Report, selection: Selection) -> Report:
     """Add the risks and notes."""
     _, after = selection.revisions
     unused = find_unused_inputs(list(_source_changes(selection)))
@@ -28,9 +27,9 @@ def with_unused_inputs(report: Report, selection: Selection, settings: Settings)
     risks = list(report.risks)
     for unused_input in unused.confirmed:
         if unused_input.file not in other_readers or unused_input.risk.rule is RiskRule.KEY_REPEATED:
-            risks.append(unused_input.file_risk(settings.waivers))
+            risks.append(unused_input.file_risk)
     for repeated in _repeated_in_plain_files(selection):
-        risks.append(UnusedInput(repeated.file, repetition_risk(repeated)).file_risk(settings.waivers))
+        risks.append(UnusedInput(repeated.file, repetition_risk(repeated)).file_risk)
     return replace(report, risks=risks, notes=[*report.notes, *unused.notes])
 
 

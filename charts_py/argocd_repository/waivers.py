@@ -13,7 +13,7 @@ from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.review.model import NotEvaluated, OtherFile, Report
 from charts_py.review.review import sort_verdicts
 from charts_py.review.unified_diff import text_diff
-from charts_py.review.waivers import waive_risks
+from charts_py.review.waivers import waive_file_risk, waive_risks
 
 
 def apply(report: Report, settings: Settings) -> Report:
@@ -32,7 +32,8 @@ def apply(report: Report, settings: Settings) -> Report:
         else:
             risk = Finding(RiskRule.NOT_EVALUATED, f"the change to {waiver.object} was not evaluated", "")
             notices.append(risk.waived(waiver.expires, waiver.reason))
-    risks = [*report.risks, *dict.fromkeys(notices)]
+    risks = [waive_file_risk(risk, settings.waivers, utc_today()) for risk in report.risks]
+    risks += dict.fromkeys(notices)
     return replace(report, verdicts=sort_verdicts(verdicts), not_evaluated=not_evaluated, risks=risks)
 
 

@@ -32,6 +32,7 @@ from charts_py.contract.repository import (
     OVERRIDES,
     containing_layer_directory,
 )
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.fleet.raw_file import RawFleetFile, read_raw_fleet_file
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.git import file_at, read_at_commit, read_file
@@ -135,9 +136,9 @@ class Sources:
     def changed_fleet_files(self) -> list[FleetVersions]:
         return [self._fleet(environment) for environment in self._changed_environments]
 
-    def waivers(self) -> dict[str, Sequence[Mapping[str, Any]]]:
+    def waivers(self) -> dict[str, Sequence[Waiver]]:
         """Return the waivers of each environment in the working tree. An unreadable fleet file has none."""
-        waivers: dict[str, Sequence[Mapping[str, Any]]] = {}
+        waivers: dict[str, Sequence[Waiver]] = {}
         for path in path_checks.glob(self._root / "fleet", "[!.]*.yaml"):
             file = self.fleet_file(path.stem)
             waivers[path.stem] = file.waivers if file else ()

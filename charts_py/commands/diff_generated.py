@@ -6,7 +6,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from charts_py.causes.verdicts import Sources
-from charts_py.commands.diff_waivers import waive_fleet_risk, waive_fleet_risks
 from charts_py.contract.finding import Finding
 from charts_py.contract.waivers import utc_today
 from charts_py.generated_files.destination_files import read_destinations, with_moved_files
@@ -58,10 +57,9 @@ def review_generated(
     tree = WorkingTree(root)
     verdicts = sources.with_causes(review_files(manifests, tree, destinations, takeovers, contexts))
     changed = Manifests(manifests, tree)
-    access = access_risks(root, destinations, in_git=changed, synced=changed)
     return Report(
         verdicts=verdicts,
-        risks=waive_fleet_risks(access, sources),
+        risks=list(access_risks(root, destinations, in_git=changed, synced=changed)),
         other_files=other_files(files, verdicts),
         notes=unchanged_image_notes(verdicts, tree),
     )
@@ -83,4 +81,4 @@ def argocd_setting_risks(sources: Sources) -> Iterator[Finding]:
 
             for find_risks in (weakened_project_risks, weakened_rollout_risks):
                 for risk in find_risks(fleet.environment, fleet.old_settings, fleet.new_settings):
-                    yield waive_fleet_risk(risk, fleet.environment, sources.waivers(), utc_today())
+                    yield risk.in_file(f"fleet/{fleet.environment}.yaml")

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Any
 
 from charts_py.causes.verdicts import Sources
-from charts_py.commands.diff_waivers import waive_fleet_risk, waive_fleet_risks
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.finding import Cause, Finding
@@ -16,7 +15,6 @@ from charts_py.contract.grouping import group_by
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, layer_directory
 from charts_py.contract.settings.delivery import ArgoCd
-from charts_py.contract.waivers import utc_today
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.inputs.git import existing_commits, shallow_advice
@@ -79,7 +77,7 @@ def review_with_overrides(
         verdicts=_with_causes(shown, transitions, sources),
         other_files=other_files(edited, [*applied, *kept]),
         not_evaluated=list(_missing_history(root, transitions.values())),
-        risks=[*waive_fleet_risks(access, sources), *_override_risks(remaining, impacts, sources)],
+        risks=[*access, *_override_risks(remaining, impacts)],
         notes=[
             *messages.hold_notes(remaining.values()),
             *messages.kept_notes(kept_from),
@@ -205,12 +203,12 @@ def _impact(
 
 
 def _override_risks(
-    transitions: Mapping[str, Transition], impacts: Mapping[str, messages.Impact], sources: Sources
+    transitions: Mapping[str, Transition], impacts: Mapping[str, messages.Impact]
 ) -> Iterator[Finding]:
     edited = [transitions[directory] for directory in impacts]
     for environment, group in group_by(edited, lambda each: each.place.environment).items():
         for risk in messages.override_risks(group, impacts):
-            yield waive_fleet_risk(risk, environment, sources.waivers(), utc_today())
+            yield risk.in_file(f"fleet/{environment}.yaml")
 
 
 def _missing_history(root: Path, transitions: Iterable[Transition]) -> Iterator[NotEvaluated]:

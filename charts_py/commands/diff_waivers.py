@@ -3,22 +3,36 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Mapping, Sequence
+import re
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from itertools import chain
 
 from charts_py.causes.verdicts import Sources
 from charts_py.contract import labels
 from charts_py.contract.accessors import text
-from charts_py.contract.finding import Finding
 from charts_py.contract.repository import ARGOCD
-from charts_py.contract.waivers import find_waiver, utc_today
-from charts_py.fleet.raw_file import read_waiver
-from charts_py.review.model import Verdict
-from charts_py.review.waivers import waive_risks
+from charts_py.contract.settings.waiver import Waiver
+from charts_py.contract.waivers import utc_today
+from charts_py.review.model import Report, Verdict
+from charts_py.review.waivers import waive_file_risk, waive_risks
 
-Waivers = Mapping[str, Sequence[Mapping[str, Any]]]
-"""The waivers of each environment, as written in its fleet file."""
+Waivers = Mapping[str, Sequence[Waiver]]
+"""The waivers of each environment."""
+
+
+def with_waivers(report: Report, sources: Sources) -> Report:
+    """A report without risks reads no fleet file."""
+    if not report.risks and not any(verdict.risks for verdict in report.verdicts):
+        return report
+    waivers, today = sources.waivers(), utc_today()
+    return replace(
+        report,
+        verdicts=[apply_waivers(verdict, waivers, today) for verdict in report.verdicts],
+        risks=[
+            waive_file_risk(risk, _waivers_for(risk.location.file, waivers), today) for risk in report.risks
+        ],
+    )
 
 
 def apply_waivers(verdict: Verdict, waivers: Waivers, today: datetime.date) -> Verdict:
@@ -30,26 +44,14 @@ def apply_waivers(verdict: Verdict, waivers: Waivers, today: datetime.date) -> V
     environments = sorted((_affected_environments(verdict) & waivers.keys()) or waivers.keys())
     verdict = replace(verdict, waiver_files=tuple(f"fleet/{name}.yaml" for name in environments))
 
-    waiver_lists = []
-    for environment in environments:
-        waiver_lists.append([read_waiver(fields) for fields in waivers.get(environment, ())])
-    return waive_risks(verdict, waiver_lists, today)
+    return waive_risks(verdict, [waivers[name] for name in environments], today)
 
 
-def waive_fleet_risk(risk: Finding, environment: str, waivers: Waivers, today: datetime.date) -> Finding:
-    """Apply the waivers to a risk that has no object. A waiver names the fleet file instead."""
-    candidates = map(read_waiver, waivers.get(environment, ()))
-    waiver = find_waiver(candidates, risk.rule, f"fleet/{environment}.yaml", today=today)
-    return risk.waived(waiver.expires, waiver.reason) if waiver else risk
-
-
-def waive_fleet_risks(risks: Mapping[str, Sequence[Finding]], sources: Sources) -> list[Finding]:
-    """Apply `waive_fleet_risk` to the risks of each environment."""
-    waived = []
-    for environment, own_risks in risks.items():
-        for risk in own_risks:
-            waived.append(waive_fleet_risk(risk, environment, sources.waivers(), utc_today()))
-    return waived
+def _waivers_for(file: str, waivers: Waivers) -> Iterable[Waiver]:
+    """A fleet file accepts only its own risks. Any environment can accept those of another file."""
+    if match := re.fullmatch(r"fleet/([^/]+)\.yaml", file):
+        return waivers.get(match[1], ())
+    return chain.from_iterable(waivers.values())
 
 
 def _affected_environments(verdict: Verdict) -> set[str]:

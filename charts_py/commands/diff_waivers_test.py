@@ -7,6 +7,7 @@ from charts_py.contract import labels
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.risks import RiskRule
+from charts_py.fleet.raw_file import read_waiver
 from charts_py.review.model import Effect, Verdict
 
 TODAY = datetime.date(2030, 1, 15)
@@ -15,7 +16,9 @@ RISK = Finding(RiskRule.CONSENSUS_REMOVED, "all is lost", "don't")
 
 
 def severity(expires: str, *clusters: str) -> Severity:
-    waiver = {"rule": RISK.rule, "object": str(OBJECT), "reason": "the region moves", "expires": expires}
+    waiver = read_waiver(
+        {"rule": RISK.rule, "object": str(OBJECT), "reason": "the region moves", "expires": expires}
+    )
     verdict = Verdict(
         clusters=clusters, object=OBJECT, effect=Effect.PRUNED, detail="", changes=(), risks=(RISK,)
     )
@@ -48,7 +51,9 @@ def test_risk_is_waived_only_if_every_affected_environment_has_a_waiver() -> Non
     ],
 )
 def test_argo_cd_object_needs_a_waiver_in_its_environment_or_in_all(environment, waived_in, expected):
-    waiver = {"rule": RISK.rule, "object": str(OBJECT), "reason": "reviewed", "expires": "2030-02-01"}
+    waiver = read_waiver(
+        {"rule": RISK.rule, "object": str(OBJECT), "reason": "reviewed", "expires": "2030-02-01"}
+    )
     manifest = {"metadata": {"labels": {labels.ENVIRONMENT: environment} if environment else {}}}
     verdict = Verdict(
         clusters=("argocd",),
@@ -65,7 +70,9 @@ def test_argo_cd_object_needs_a_waiver_in_its_environment_or_in_all(environment,
 
 
 def test_risk_says_that_its_waiver_has_expired() -> None:
-    waiver = {"rule": RISK.rule, "object": str(OBJECT), "reason": "planned", "expires": "2030-01-14"}
+    waiver = read_waiver(
+        {"rule": RISK.rule, "object": str(OBJECT), "reason": "planned", "expires": "2030-01-14"}
+    )
     verdict = Verdict(
         clusters=("lab/one",), object=OBJECT, effect=Effect.PRUNED, detail="", changes=(), risks=(RISK,)
     )

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -14,14 +13,12 @@ from charts_py.contract.accessors import text
 from charts_py.contract.finding import Finding
 from charts_py.contract.repository import APP, GENERATED
 from charts_py.contract.risks import RiskRule
-from charts_py.contract.waivers import utc_today
 from charts_py.generated_files.git_tree import ChangedFile, GitComparison
 from charts_py.inputs.git import resolve_base
 from charts_py.review.model import NotEvaluated, Report, Verdict
 
 if TYPE_CHECKING:
     from charts_py.causes.verdicts import Sources
-    from charts_py.contract.settings.waiver import Waiver
     from charts_py.generated_files.destinations import Destinations
     from charts_py.review.fleet.takeovers import LiveKey, Takeover
 
@@ -53,7 +50,7 @@ def build_report(
     # Import these while Git runs: loading them takes about as long as the comparison.
     from charts_py.causes.verdicts import Sources
     from charts_py.commands.diff_generated import argocd_setting_risks, fleet_destinations, review_generated
-    from charts_py.commands.diff_waivers import apply_waivers
+    from charts_py.commands.diff_waivers import with_waivers
     from charts_py.generated_files.hand_written_files import hand_written_files
     from charts_py.inputs.documents import is_manifest_file
     from charts_py.review.fleet.add_on_upgrades import with_upgrade_risks
@@ -79,18 +76,17 @@ def build_report(
     verdicts = _with_missing_image_entries(root, verdicts)
     edited = {file.path for file in files if file.path.startswith(f"{GENERATED}/")}
     images = review_new_images(root, base, verdicts, edited, destinations.after.deployed)
-    waivers = sources.waivers() if any(verdict.risks for verdict in images.verdicts) else {}
-    verdicts = [apply_waivers(verdict, waivers, utc_today()) for verdict in images.verdicts]
-
-    report = replace(report, base=base, verdicts=verdicts).extended(
+    generated = replace(report, base=base, verdicts=images.verdicts).extended(
         Report(
             not_evaluated=list(unread_files(files, destinations)),
             risks=list(argocd_setting_risks(sources)),
             notes=images.notes,
-        ),
-        user_applications,
-        _review_kustomizations(root, base, sources, fetch=fetch),
-        Report(risks=_app_file_risks(root, base, comparison.paths, sources)),
+        )
+    )
+    report = with_waivers(generated, sources).extended(
+        user_applications,  # Their waivers are in the settings file.
+        with_waivers(_review_kustomizations(root, base, fetch=fetch), sources),
+        with_waivers(_review_app_files(root, base, comparison.paths), sources),
         _check_freshness(root, comparison.paths, synth_check, regenerated=bool(files)),
     )
     other_files = list(dict.fromkeys(report.other_files))
@@ -166,7 +162,7 @@ def _check_freshness(
     return Report(risks=_outdated_risks(root, paths, regenerated=regenerated))
 
 
-def _review_kustomizations(root: Path, base: str, sources: Sources, *, fetch: bool) -> Report:
+def _review_kustomizations(root: Path, base: str, *, fetch: bool) -> Report:
     """Return the edits without effect in kustomizations. A fleet that has none does not load a renderer."""
     if not path_checks.is_dir(root / "fleet/manifests"):
         return Report()
@@ -177,26 +173,19 @@ def _review_kustomizations(root: Path, base: str, sources: Sources, *, fetch: bo
         return Report()
     from charts_py.review.fleet.kustomizations import review_kustomizations
 
-    cache = fetch_option.cache(fetch=fetch)
-    return review_kustomizations(kustomizations, root, base, cache, _all_waivers(sources))
+    return review_kustomizations(kustomizations, root, base, fetch_option.cache(fetch=fetch))
 
 
-def _app_file_risks(root: Path, base: str, paths: Sequence[str], sources: Sources) -> list[Finding]:
+def _review_app_files(root: Path, base: str, paths: Sequence[str]) -> Report:
     """Check the app's changed YAML files. Any other change does not load a renderer."""
     in_app = [path for path in paths if path.startswith("fleet/app/") and "/templates/" not in path]
     yaml_paths = [path for path in in_app if path.endswith((".yaml", ".yml"))]
     if not yaml_paths or not path_checks.is_file(root / APP):
-        return []
+        return Report()
 
     from charts_py.review.fleet.app_files import repeated_key_risks
 
-    return list(repeated_key_risks(yaml_paths, root, base, _all_waivers(sources)))
-
-
-def _all_waivers(sources: Sources) -> list[Waiver]:
-    from charts_py.fleet.raw_file import read_waiver
-
-    return [read_waiver(fields) for fields in chain.from_iterable(sources.waivers().values())]
+    return Report(risks=list(repeated_key_risks(yaml_paths, root, base)))
 
 
 def _outdated_risks(root: Path, paths: Sequence[str], *, regenerated: bool) -> list[Finding]:

@@ -23,7 +23,7 @@ class RawFleetFile:
     root: Node
     regions: tuple[str, ...]
     """The names of the regions."""
-    waivers: tuple[Mapping[str, Any], ...]
+    waivers: tuple[Waiver, ...]
     """The waivers that have all required keys."""
 
 
@@ -39,8 +39,8 @@ def read_raw_fleet_file(file: Path) -> RawFleetFile | None:
     if document.root is None or not isinstance(document.root.value, dict):
         return None
     regions = tuple(str(each["name"]) for each in mappings(document.mapping, "regions") if "name" in each)
-    waivers = tuple(each for each in mappings(document.mapping, "waivers") if each.keys() >= _WAIVER_KEYS)
-    return RawFleetFile(root=document.root, regions=regions, waivers=waivers)
+    complete = (each for each in mappings(document.mapping, "waivers") if each.keys() >= _WAIVER_KEYS)
+    return RawFleetFile(root=document.root, regions=regions, waivers=tuple(map(read_waiver, complete)))
 
 
 def read_waiver(fields: Mapping[str, Any]) -> Waiver:

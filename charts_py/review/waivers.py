@@ -36,6 +36,12 @@ def waive_risks(verdict: Verdict, waiver_lists: Sequence[Sequence[Waiver]], toda
     return replace(verdict, risks=tuple(risks))
 
 
+def waive_file_risk(risk: Finding, waivers: Iterable[Waiver], today: datetime.date) -> Finding:
+    """Apply the waivers to a risk that has no object. A waiver names the file of its cause instead."""
+    waiver = risk.cause and find_waiver(waivers, risk.rule, risk.cause.file, today=today)
+    return risk.waived(waiver.expires, waiver.reason) if waiver else risk
+
+
 def _expired(
     waivers: Iterable[Waiver], risk: Finding, verdict: Verdict, today: datetime.date
 ) -> Waiver | None:

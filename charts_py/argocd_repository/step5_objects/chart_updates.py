@@ -38,7 +38,7 @@ def with_chart_updates(report: Report, selection: Selection, placement: ClusterP
                 f"{archived} from charts/",
                 "run helm dependency update, and commit the result",
             )
-            risks.append(UnusedInput(path, risk).file_risk(after.contents.settings.waivers))
+            risks.append(UnusedInput(path, risk).file_risk)
             continue
         for target in readers:
             updates.add(ChartUpdate(old, new, placement.cluster_of_target(target) or target.directory))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from enum import Enum
 from functools import cache, partial
@@ -79,16 +79,16 @@ class Manifests(NamedTuple):
 
 def access_risks(
     root: Path, destinations: Destinations, *, in_git: Manifests, synced: Manifests
-) -> Mapping[str, list[Finding]]:
-    """Return the risks by environment. `synced` differs from `in_git` in overridden and held layers."""
+) -> Iterator[Finding]:
+    """Yield the risks of each environment. `synced` differs from `in_git` in overridden and held layers."""
     changes = [
         *_newly_kept(in_git.files),
         *_revocations(destinations, in_git, synced),
         *_disabled_without_argocd(destinations, in_git.files),
         *_missing_for_overrides(root, destinations, synced.lookup),
     ]
-    by_environment = group_by(changes, lambda change: change.owner.environment)
-    return {environment: list(_risks(group)) for environment, group in by_environment.items()}
+    for environment, group in group_by(changes, lambda change: change.owner.environment).items():
+        yield from (risk.in_file(f"fleet/{environment}.yaml") for risk in _risks(group))
 
 
 def _newly_kept(files: Sequence[ChangedFile]) -> Iterator[_Change]:

@@ -17,7 +17,7 @@ from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
-from charts_py.fleet.raw_file import RawFleetFile, kubernetes_version, read_waiver
+from charts_py.fleet.raw_file import RawFleetFile, kubernetes_version
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.inputs.git import find_git_root
 from charts_py.renderers.cache import Cache
@@ -170,11 +170,12 @@ class _ChartReviewer:
         reason, remedy = error.clauses()
         needs_fetch = isinstance(error, NotFetchedError)
 
+        waiver = fleet and find_waiver(fleet.waivers, RiskRule.NOT_EVALUATED, chart, today=utc_today())
         if error.is_broken and not is_at_base:
             self._risks.append(broken_source_risk(f"the chart {chart}", reason, remedy))
         elif error.is_broken and application is change.new:
             self._risks.append(repaired_source_risk(f"the chart {chart}"))
-        elif (self._fetch or error.is_broken) and not _is_waived(chart, fleet):
+        elif (self._fetch or error.is_broken) and not waiver:
             remedy += (
                 f". To accept that, waive the rule not-evaluated for the object {chart} in the fleet file"
             )
@@ -225,13 +226,6 @@ class _ChartReviewer:
             names = join_truncated(sorted(charts), 10)
             yield f"The report omits the objects inside these charts: {names}. {advice}"
         yield from sorted({note for unused in self._unused_by_application.values() for note in unused.notes})
-
-
-def _is_waived(chart: str, fleet: RawFleetFile | None) -> bool:
-    if fleet is None:
-        return False
-    waivers = map(read_waiver, fleet.waivers)
-    return find_waiver(waivers, RiskRule.NOT_EVALUATED, chart, today=utc_today()) is not None
 
 
 def _with_unused_values(verdict: Verdict, unused: UnusedInputs | None) -> Verdict:

@@ -9,7 +9,6 @@ from pathlib import Path
 
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.settings.waiver import Waiver
 from charts_py.fleet.manifest_directory import Kustomization
 from charts_py.inputs.git import find_git_root
 from charts_py.renderers.cache import Cache
@@ -23,11 +22,7 @@ from charts_py.review.unused_inputs.model import SourceChange, SourceVersion
 
 
 def review_kustomizations(
-    kustomizations: Sequence[Kustomization],
-    root: Path,
-    base: str,
-    cache: Cache,
-    waivers: Sequence[Waiver],
+    kustomizations: Sequence[Kustomization], root: Path, base: str, cache: Cache
 ) -> Report:
     """Return the risks and notes for the kustomizations whose inputs differ from the commit `base`."""
     git_root = (find_git_root(root) or root).resolve()
@@ -55,7 +50,7 @@ def review_kustomizations(
             "The search for unused Helm values and patches omits these kustomizations, which could not be "
             f"built: {join_truncated(not_built, 10)}."
         )
-    return Report(risks=[each.file_risk(waivers) for each in unused.confirmed], notes=notes)
+    return Report(risks=[each.file_risk for each in unused.confirmed], notes=notes)
 
 
 def _source_change(before: Repository, after: Repository, request: Request, file: str) -> SourceChange | None:

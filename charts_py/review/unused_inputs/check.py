@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
 from charts_py.contract.finding import Finding
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.risks import RiskRule
-from charts_py.contract.settings.waiver import Waiver
-from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.renderers.errors import NotRenderedError
 from charts_py.review.unused_inputs.missing_files import missing_values_files
 from charts_py.review.unused_inputs.model import SourceChange, Suspect
@@ -28,12 +26,10 @@ class UnusedInput(NamedTuple):
     file: str
     risk: Finding
 
-    def file_risk(self, waivers: Iterable[Waiver]) -> Finding:
-        """Return the risk as the report lists it. It has no object, so a waiver names its file."""
-        risk = replace(self.risk, problem=f"{self.file}: {self.risk.problem}")
-        if waiver := find_waiver(waivers, risk.rule, self.file, today=utc_today()):
-            return risk.waived(waiver.expires, waiver.reason)
-        return risk
+    @property
+    def file_risk(self) -> Finding:
+        """The risk as the report lists it. It has no object, so a waiver names its file."""
+        return replace(self.risk, problem=f"{self.file}: {self.risk.problem}").in_file(self.file)
 
 
 @dataclass
