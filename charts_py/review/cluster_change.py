@@ -75,12 +75,8 @@ class ClusterChange:
 
     def all_remaining(self) -> Iterator[Manifest]:
         """Yield every object that exists after the sync. This reads the whole region."""
-        kinds = dict.fromkeys(self._changed)
-        for kind in self.region_objects.kinds():
-            kinds |= {
-                qualified_kind(ObjectId.of(manifest)): None for manifest in self.region_objects.of_kind(kind)
-            }
-        return self.remaining(*kinds)
+        kinds = (qualified_kind(ObjectId.of(manifest)) for manifest in self.region_objects.all())
+        return self.remaining(*dict.fromkeys((*self._changed, *kinds)))
 
     def deleted(self, *kinds: str) -> Iterator[Manifest]:
         for review in self.changed(*kinds):

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache
+from itertools import chain
 from typing import Any, NamedTuple
 
 from charts_py.contract.accessors import value_at
@@ -47,6 +48,10 @@ class RegionObjects:
         """Return a region whose objects are already in memory."""
         by_kind = group_by(manifests, lambda manifest: manifest["kind"])
         return cls(lambda kind: by_kind.get(kind, ()), by_kind.keys, **options)
+
+    def all(self) -> Iterator[Manifest]:
+        """This reads the whole region."""
+        return chain.from_iterable(map(self.of_kind, self.kinds()))
 
     def referring(self, kind: str, field: str, namespace: Any, name: Any) -> Sequence[Manifest]:
         """Return the objects of a kind in a namespace whose reference at `field` has this name."""

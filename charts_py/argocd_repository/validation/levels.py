@@ -10,8 +10,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from charts_py.argocd_repository.step5_objects.placement import PlacedManifest
-from charts_py.contract.finding import Finding
-from charts_py.contract.settings.checks import Level
+from charts_py.contract.finding import Finding, Severity
 from charts_py.validation.checks.refusals import has_no_candidates, is_refusal
 from charts_py.validation.checks.rules import credentials
 
@@ -19,18 +18,19 @@ _MIN_SEARCHED_LENGTH: Final = 6
 """A shorter value of a rendered Secret can occur in its source files by chance."""
 
 
-def level_of(finding: Finding, placed: PlacedManifest, source_files: Iterable[bytes]) -> Level:
+def level_of(finding: Finding, placed: PlacedManifest, source_files: Iterable[bytes]) -> Severity:
     """Return the severity. `source_files` are the files that the object is rendered from."""
     if finding.rule == credentials.secret_in_plain_text.id:
         return secret_level(finding.field, placed, source_files)
     if finding.rule in ("service-target-port-missing", "route-listener-missing") and has_no_candidates(
         finding
     ):
-        return "ignore"
-    return "error" if is_refusal(finding, client_side_apply=placed.is_applied_client_side) else "warning"
+        return Severity.IGNORE
+    is_refused = is_refusal(finding, client_side_apply=placed.is_applied_client_side)
+    return Severity.ERROR if is_refused else Severity.WARNING
 
 
-def secret_level(field: str, placed: PlacedManifest, source_files: Iterable[bytes]) -> Level:
+def secret_level(field: str, placed: PlacedManifest, source_files: Iterable[bytes]) -> Severity:
     """Return the severity of the values in a Secret's `data` or `stringData`."""
     values = credentials.plain_values(placed.manifest, field)
     if placed.document.written is None:

@@ -13,16 +13,14 @@ from charts_py.argocd_repository.validation import application_checks, levels
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.grouping import group_by
-from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.resources.argocd.applications import CREATE_NAMESPACE
 from charts_py.validation.checks import registry
+from charts_py.validation.checks.refusals import unserved_kind
 from charts_py.validation.schemas.check import CRD_KIND, RULE, RULE_MISSING, SchemaCheck
 
 _INVALID_SECRET_VALUE: Final = "each value must be a string, and in data it must be encoded in base64."
 """Replaces the schema's message, which contains the value."""
-
-_REMOVED_GROUPS: Final = ("extensions",)
 
 
 def object_findings(
@@ -105,7 +103,7 @@ class _Checker:
 
     def located(self, finding: Finding, placed: PlacedManifest) -> Finding:
         level = levels.level_of(finding, placed, map(self._revision.contents.content, placed.source_paths))
-        finding = replace(finding, severity=Severity(level), object=placed.identity, cluster=placed.cluster)
+        finding = replace(finding, severity=level, object=placed.identity, cluster=placed.cluster)
         if finding.rule == RULE_MISSING:
             finding = self._missing_schema(replace(finding, field="kind"), placed)
         is_secret_value = placed.identity.kind == "Secret" and finding.field.startswith(
@@ -116,12 +114,9 @@ class _Checker:
         return replace(finding, cause=locate(self._revision, placed, finding.field))
 
     def _missing_schema(self, finding: Finding, placed: PlacedManifest) -> Finding:
+        if unserved := unserved_kind(finding, placed.manifest, self._kubernetes):
+            return replace(unserved, severity=Severity.ERROR)
         kind = f"{placed.manifest['apiVersion']} {placed.identity.kind}"
-        if is_built_in(placed.identity.group) or placed.identity.group in _REMOVED_GROUPS:
-            problem = f"Kubernetes {self._kubernetes} does not serve {kind}"
-            return replace(
-                finding, severity=Severity.ERROR, problem=problem, fix="correct apiVersion and kind"
-            )
         problem = f"{kind} has no schema, so its fields are not validated"
         fix = "add its CRD to the manifests, or pass a directory that contains it with --schemas"
         return replace(finding, severity=Severity.WARNING, problem=problem, fix=fix)

@@ -21,6 +21,7 @@ from charts_py.review.model import CRD, Effect, ObjectReview
 from charts_py.validation.checks import registry
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.memo import Memo
+from charts_py.validation.checks.refusals import unserved_kind
 from charts_py.validation.checks.rule import Rule, RuleSeverity, violation
 from charts_py.validation.schemas import bundled
 from charts_py.validation.schemas.check import RULE_MISSING, SchemaCheck
@@ -136,7 +137,7 @@ class ValidatedChange:
         """The objects that the sync creates, updates or deletes."""
         self._left_behind: set[ObjectId] = set()
 
-        after = _applied_objects(cluster)
+        after = {ObjectId.of(each): each for each in cluster.region_objects.all() if argo.sync_phases(each)}
         before = dict(after)
         for review in cluster.all_changed():
             self._add(review, cluster.effect(review.object), before, after)
@@ -205,11 +206,9 @@ class ValidatedChange:
 def check_schemas(
     objects: Objects, crds: Sequence[Manifest], context: ValidationContext
 ) -> Iterator[Finding]:
-    if context.schema_version and not context.synth_checks_schemas:
-        yield from _check_all_fields(objects, crds, context.schema_version)
-
-
-def _check_all_fields(objects: Objects, crds: Sequence[Manifest], version: str) -> Iterator[Finding]:
+    version = context.schema_version
+    if not version or context.synth_checks_schemas:
+        return
     try:
         manifests = _schema_check().drop_unset_nulls(version, [*crds, *objects.values()])
         findings = _schema_check().run("", version, manifests)
@@ -225,10 +224,8 @@ def _check_all_fields(objects: Objects, crds: Sequence[Manifest], version: str) 
             continue
         if finding.rule != RULE_MISSING:
             yield finding
-        elif is_built_in(identity.group) or identity.group == "extensions":
-            kind = f"{objects[identity]['apiVersion']} {identity.kind}"
-            problem = f"Kubernetes {version} does not serve {kind}"
-            yield replace(finding, field="apiVersion", problem=problem, fix="correct apiVersion and kind")
+        elif unserved := unserved_kind(finding, objects[identity], version):
+            yield replace(unserved, field="apiVersion")
         else:
             yield from _check_metadata(identity, objects[identity], version)
 
@@ -259,15 +256,6 @@ def crds_by_kind(view: ClusterView) -> dict[tuple[str, str], ObjectId]:
     for identity, crd in view.of_kinds(CRD):
         crds[text(crd, "spec", "group"), text(crd, "spec", "names", "kind")] = identity
     return crds
-
-
-def _applied_objects(cluster: ClusterChange) -> dict[ObjectId, Manifest]:
-    objects = {}
-    for kind in cluster.region_objects.kinds():
-        for manifest in cluster.region_objects.of_kind(kind):
-            if argo.sync_phases(manifest):
-                objects[ObjectId.of(manifest)] = manifest
-    return objects
 
 
 @cache

@@ -326,10 +326,10 @@ def plaintext_secret_committed(review: ObjectReview) -> Iterator[Finding]:
 
     old_values = {value for _, value in _plain_values(review.old)}
     level = level_of_values(entry for entry in _plain_values(review.new) if entry[1] not in old_values)
-    if level != "ignore":
+    if level is not Severity.IGNORE:
         yield Finding(
             RiskRule.SECRET_IN_GIT,
             "everyone who can read the repository or its history can read its values",
             "provide the values with External Secrets or Sealed Secrets, and then rotate them",
-            severity=Severity.DANGER if level == "error" else Severity.WARNING,
+            severity=level,
         )

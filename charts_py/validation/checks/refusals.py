@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from typing import Final
 
 from charts_py.contract.finding import Defect, Finding
 from charts_py.contract.kinds import is_built_in
+from charts_py.contract.manifest import Manifest
 from charts_py.validation.checks.registry import RULES_BY_ID
 from charts_py.validation.checks.rules.uniqueness import LENIENT_LIST
 from charts_py.validation.schemas.check import RULE
@@ -25,6 +27,7 @@ _CONTAINER_PORT_RULES: Final = (
     *("service-target-port-missing", "probe-port-missing"),
     *("network-policy-port-missing", "mesh-policy-port-missing"),
 )
+_REMOVED_GROUPS: Final = ("extensions",)
 _NEED_CANDIDATES: Final = ("affinity-selects-nothing", "route-listener-missing")
 
 
@@ -41,6 +44,15 @@ def is_refusal(finding: Finding, *, client_side_apply: bool) -> bool:
             return finding.defect is Defect.WRONG_TYPE
         return not _OPTIONAL_FIELD.fullmatch(f"{finding.field}.{finding.missing}")
     return finding.rule in REFUSAL_RULES
+
+
+def unserved_kind(finding: Finding, manifest: Manifest, kubernetes: str) -> Finding | None:
+    """Reword the finding that an object has no schema. Return None if a CRD outside Git may define it."""
+    identity = finding.object
+    if not is_built_in(identity.group) and identity.group not in _REMOVED_GROUPS:
+        return None
+    problem = f"Kubernetes {kubernetes} does not serve {manifest['apiVersion']} {identity.kind}"
+    return replace(finding, problem=problem, fix="correct apiVersion and kind")
 
 
 def is_about_port_number(finding: Finding) -> bool:

@@ -7,11 +7,10 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from charts_py.contract.accessors import entries, mapping, string_map, text, walk
-from charts_py.contract.finding import Finding
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.kinds import is_sops_ciphertext
 from charts_py.contract.labels import ARGOCD_SECRET
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.settings.checks import Level
 from charts_py.inputs.credential_patterns import (
     CREDENTIAL_NAME,
     CREDENTIAL_VALUE,
@@ -64,12 +63,12 @@ def plain_values(secret: Manifest, field: str) -> dict[str, str]:
     return values
 
 
-def level_of_values(values: Iterable[tuple[str, str]]) -> Level:
+def level_of_values(values: Iterable[tuple[str, str]]) -> Severity:
     """Rate a Secret's keys and values in Git. Secrets also hold scripts, user names and placeholders."""
     credentials = [is_credential(key, value) for key, value in values]
     if any(credentials):
-        return "error"
-    return "warning" if credentials else "ignore"
+        return Severity.ERROR
+    return Severity.WARNING if credentials else Severity.IGNORE
 
 
 def _decoded(value: str) -> str:
