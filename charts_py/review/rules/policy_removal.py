@@ -7,7 +7,6 @@ deleting it only takes that traffic away. Otherwise, it opens the pods to everyt
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
@@ -116,18 +115,11 @@ def _isolations(policy: Manifest) -> Iterator[_Isolation]:
     )
 
 
-def _remaining_isolations(cluster: ClusterChange) -> dict[tuple[str, ...], list[_Isolation]]:
-    """Index the policies by namespace, scope and the rarest label that they require, if they require one."""
-    isolations: list[_Isolation] = []
+def _remaining_isolations(cluster: ClusterChange) -> selectors.Index[_Isolation]:
+    index: selectors.Index[_Isolation] = selectors.Index()
     for policy in cluster.remaining(NETWORK_POLICY, AUTHORIZATION_POLICY):
-        isolations += _isolations(policy)
-    counts = Counter[tuple[str, str]]()
-    for isolation in isolations:
-        counts.update(isolation.required_labels.items())
-    index: dict[tuple[str, ...], list[_Isolation]] = {}
-    for isolation in isolations:
-        label = min(isolation.required_labels.items(), key=counts.__getitem__, default=())
-        index.setdefault((isolation.namespace, isolation.scope, *label), []).append(isolation)
+        for isolation in _isolations(policy):
+            index.add(isolation.namespace, selectors.from_labels(isolation.required_labels), isolation)
     return index
 
 
@@ -135,8 +127,8 @@ def _candidates(removed: _Isolation, cluster: ClusterChange) -> Iterator[_Isolat
     """Yield the remaining policies that can select all pods of a removed one."""
     pod = next(cluster.index(remaining_pods).matching(removed.namespace, removed.selector), None)
     known_labels = {**removed.required_labels, **(pod.labels if pod else {})}
-    for label in ((), *known_labels.items()):
-        yield from cluster.index(_remaining_isolations).get((removed.namespace, removed.scope, *label), ())
+    matching = cluster.index(_remaining_isolations).matching(removed.namespace, known_labels)
+    return (other for other in matching if other.scope == removed.scope)
 
 
 def _covers(other: _Isolation, removed: _Isolation, cluster: ClusterChange) -> bool:
