@@ -67,6 +67,13 @@ def qualified_kind(identity: ObjectId) -> str:
 
 
 @lru_cache(maxsize=1 << 14)
+def object_id(kind: str, namespace: str, name: str) -> ObjectId:
+    """Return the identity of an object whose kind is in the form of `qualified_kind`."""
+    kind, _, group = kind.partition(".")
+    return ObjectId(group=group, kind=kind, namespace=namespace, name=name)
+
+
+@lru_cache(maxsize=1 << 14)
 def identity_of(api_version: str, kind: str, namespace: str, name: str) -> ObjectId:
     """Return one shared instance for equal identities, because regions hold thousands of them."""
     group = api_version.rpartition("/")[0]

@@ -7,10 +7,9 @@ from functools import cache
 from typing import Final
 
 from charts_py.contract.grouping import group_by
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, object_id
 from charts_py.review.breakage.findings import RULES, Fault, RevisionView, ValidatedChange, crds_by_kind
 from charts_py.review.breakage.triggers import needs_validation
-from charts_py.validation.checks.cluster_view import object_id
 from charts_py.validation.checks.secret_producers import secret_producers
 
 _MAX_REVALIDATED_OBJECTS: Final = 100_000

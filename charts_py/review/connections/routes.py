@@ -10,22 +10,22 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from charts_py.contract import labels, selectors
-from charts_py.contract.accessors import mappings, string_map, text, texts
+from charts_py.contract.accessors import mappings, string_map, text
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.review.connections.needs import TUNNEL_PORTS, Block, Network, Route, target_port
 from charts_py.review.connections.policies import Labels, Pods
-from charts_py.validation.checks.cluster_view import object_id
 from charts_py.validation.checks.pods import PodTemplate
 from charts_py.validation.checks.route_backends import (
     GATEWAY_ROUTES,
+    ISTIO_GATEWAY,
     ROUTE_KINDS,
     VIRTUAL_SERVICE,
     Backend,
     backends,
+    istio_gateways,
     parent_gateway,
 )
 
-ISTIO_GATEWAY: Final = "Gateway.networking.istio.io"
 _CONTROLLER_NAMESPACES: Final = ("envoy-gateway-system", "traefik", "kong", "nginx-gateway", "kube-system")
 """The usual namespaces of the implementations whose proxies need not run beside the Gateway."""
 _ANY_LABELS: Final = Labels(is_partial=True)
@@ -59,7 +59,7 @@ def routed_paths(network: Network) -> dict[tuple[ObjectId, Backend], RoutedPath]
             attempts = [network.blocks_from(proxy, routes) for proxy in proxies]
             blocks = [block for attempt in attempts for block in attempt] if all(attempts) else []
             is_closed = all(pods and network.policies.close(pods, ports) for pods, ports in routes)
-            gateways = _istio_gateways(route, manifest)
+            gateways = istio_gateways(route, manifest).values()
             participants = (route, backend.service, *servers, *gateways, *(proxy.owner for proxy in known))
             paths[route, backend] = RoutedPath(blocks, bool(known) or is_closed, participants)
     return paths
@@ -86,7 +86,7 @@ def _servers(network: Network, backend: Backend) -> Iterator[tuple[ObjectId, Rou
 def _istio_proxies(network: Network, route: ObjectId, manifest: Manifest) -> list[PodTemplate]:
     """Return the pods of a VirtualService's Gateways, or nothing unless Git has those of every Gateway."""
     proxies = []
-    for reference in _istio_gateways(route, manifest):
+    for reference in istio_gateways(route, manifest).values():
         gateway = network.get(ISTIO_GATEWAY, reference.namespace, reference.name)
         selector = string_map(gateway, "spec", "selector")
         pods = network.pods_in_any_namespace(selectors.from_labels(selector)) if selector else []
@@ -96,15 +96,9 @@ def _istio_proxies(network: Network, route: ObjectId, manifest: Manifest) -> lis
     return proxies
 
 
-def _istio_gateways(route: ObjectId, manifest: Manifest) -> list[ObjectId]:
-    names = texts(manifest, "spec", "gateways") if qualified_kind(route) == VIRTUAL_SERVICE else []
-    parts = [name.rpartition("/") for name in names if name != "mesh"]
-    return [object_id(ISTIO_GATEWAY, namespace or route.namespace, name) for namespace, _, name in parts]
-
-
 def _likely_proxies(network: Network, route: ObjectId, manifest: Manifest) -> list[Pods | None]:
     """None stands for a load balancer that connects directly to the pods. A mesh's route has no proxy."""
-    if qualified_kind(route) == VIRTUAL_SERVICE and not _istio_gateways(route, manifest):
+    if qualified_kind(route) == VIRTUAL_SERVICE and not istio_gateways(route, manifest):
         return []
     if qualified_kind(route) not in GATEWAY_ROUTES:
         return [_ANOTHER_NAMESPACE, None]

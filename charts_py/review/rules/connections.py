@@ -15,13 +15,13 @@ from charts_py.review.connections.addresses import own_addresses
 from charts_py.review.connections.needs import BINDINGS, Block, ClosedPort, Need, Network
 from charts_py.review.connections.other_policies import UNANALYZED_KINDS, unanalyzed_policy
 from charts_py.review.connections.policies import Direction, may_allow
-from charts_py.review.connections.routes import ISTIO_GATEWAY, routed_paths
+from charts_py.review.connections.routes import routed_paths
 from charts_py.review.model import NETWORK_POLICY, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.pod_references import references_to
 from charts_py.review.rule_registry import on_apply, on_prune
 from charts_py.validation.checks.pods import PodTemplate, pod_template
-from charts_py.validation.checks.route_backends import ROUTE_KINDS
+from charts_py.validation.checks.route_backends import ISTIO_GATEWAY, ROUTE_KINDS
 
 _RELEVANT_FIELDS: Final = {
     NETWORK_POLICY: "spec",

@@ -13,16 +13,13 @@ from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import APPLICATION, ObjectReview
 from charts_py.review.rule_registry import on_apply
 from charts_py.review.rules.exposure import AUTHENTICATE_ADVICE, is_expected, is_private
-from charts_py.validation.checks.route_backends import HTTP_PROXY
+from charts_py.validation.checks.route_backends import HTTP_PROXY, INGRESS, ISTIO_GATEWAY, VIRTUAL_SERVICE
 
-INGRESS: Final = "Ingress.networking.k8s.io"
-GATEWAY: Final = "Gateway.networking.istio.io"
-VIRTUAL_SERVICE: Final = "VirtualService.networking.istio.io"
 _ROUTES: Final = tuple(
     f"{protocol}Route.gateway.networking.k8s.io" for protocol in ("HTTP", "GRPC", "TLS", "TCP")
 )
 _DNS_ENDPOINT: Final = "DNSEndpoint.externaldns.k8s.io"
-_KINDS_WITH_HOSTS: Final = (INGRESS, GATEWAY, VIRTUAL_SERVICE, HTTP_PROXY, *_ROUTES, _DNS_ENDPOINT)
+_KINDS_WITH_HOSTS: Final = (INGRESS, ISTIO_GATEWAY, VIRTUAL_SERVICE, HTTP_PROXY, *_ROUTES, _DNS_ENDPOINT)
 _DNS_OWNER: Final = ("spec", "source", "helm", "valuesObject", "txtOwnerId")
 
 
@@ -96,7 +93,7 @@ def served_hosts(review: ObjectReview, manifest: Manifest | None) -> set[str]:
     if review.is_a(INGRESS):
         names = {str(value_at(rule, "host") or "*") for rule in sequence(manifest, "spec", "rules")}
         names |= {"*"} if value_at(manifest, "spec", "defaultBackend") else set()
-    elif review.is_a(GATEWAY):
+    elif review.is_a(ISTIO_GATEWAY):
         for server in sequence(manifest, "spec", "servers"):
             names |= string_set(server, "hosts")
     elif review.is_a(VIRTUAL_SERVICE) and string_set(manifest, "spec", "gateways") - {"mesh"}:

@@ -14,7 +14,7 @@ from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.connections.other_policies import unless_isolated_otherwise
 from charts_py.review.model import NETWORK_POLICY, REDIS, ObjectReview
 from charts_py.review.rule_registry import on_apply
-from charts_py.review.rules.hosts import GATEWAY, INGRESS, VIRTUAL_SERVICE
+from charts_py.validation.checks.route_backends import INGRESS, ISTIO_GATEWAY, VIRTUAL_SERVICE
 
 _ANYWHERE: Final = frozenset({"0.0.0.0/0", "::/0"})
 AUTHORIZATION_POLICY: Final = "AuthorizationPolicy.security.istio.io"
@@ -180,7 +180,7 @@ def tls_weakened(review: ObjectReview) -> Iterator[Finding]:
         if review.is_a(kind) and review.turns_off(path):
             yield Finding(RiskRule.TLS_WEAKENED, "clients connect without TLS", f"keep {path}")
 
-    if review.is_a(GATEWAY) and _starts_serving_plaintext(review):
+    if review.is_a(ISTIO_GATEWAY) and _starts_serving_plaintext(review):
         fix = "use HTTPS or httpsRedirect"
         yield Finding(RiskRule.TLS_WEAKENED, "the gateway serves requests without TLS", fix)
 

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 from charts_py.contract.accessors import mapping, string_map, text, value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.finding import Finding, Severity
-from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.manifest import Manifest, ObjectId, object_id, qualified_kind
 from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import Effect, ObjectReview
@@ -208,11 +208,9 @@ def _health_depends_on_pods(workload: Manifest) -> bool:
 def _pod_requirements(pod: PodTemplate) -> set[ObjectId]:
     required = {reference.target for reference in references(pod) if not reference.is_optional}
     if pod.service_account != "default":  # Kubernetes creates this account in every namespace.
-        required.add(
-            ObjectId(group="", kind="ServiceAccount", namespace=pod.namespace, name=pod.service_account)
-        )
+        required.add(object_id("ServiceAccount", pod.namespace, pod.service_account))
     if name := text(pod.spec, "priorityClassName"):
-        required.add(ObjectId(group="scheduling.k8s.io", kind="PriorityClass", namespace="", name=name))
+        required.add(object_id("PriorityClass.scheduling.k8s.io", "", name))
     return required
 
 
@@ -223,12 +221,8 @@ def _new_secret_producers(cluster: ClusterChange) -> dict[ObjectId, Manifest]:
 
 
 def _produced_secrets(objects: dict[ObjectId, Manifest]) -> dict[ObjectId, Manifest]:
-    producers = {}
-    for producer in secret_producers(objects.items()):
-        namespace, name = producer.secret
-        secret = ObjectId(group="", kind="Secret", namespace=namespace, name=name)
-        producers[secret] = objects[producer.creator]
-    return producers
+    producers = secret_producers(objects.items())
+    return {object_id("Secret", *producer.secret): objects[producer.creator] for producer in producers}
 
 
 def _established_consumers(cluster: ClusterChange) -> dict[ObjectId, list[_Consumer]]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from functools import cached_property, lru_cache
+from functools import cached_property
 from typing import Any, Final, NamedTuple, TypeVar
 
 from charts_py.contract import labels, selectors
@@ -11,7 +11,7 @@ from charts_py.contract.accessors import mapping, string_map, walk
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
-from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.manifest import Manifest, ObjectId, object_id, qualified_kind
 from charts_py.contract.selectors import Selector
 from charts_py.contract.third_party import DEFAULT_KUBERNETES
 from charts_py.contract.workload_kinds import WORKLOAD_KINDS
@@ -299,13 +299,6 @@ class ClusterView:
 
 def _pod_template(manifest: Manifest, owner: ObjectId) -> PodTemplate | None:
     return pod_template(owner, manifest)
-
-
-@lru_cache(maxsize=1 << 14)
-def object_id(kind: str, namespace: str, name: str) -> ObjectId:
-    """Return the identity of an object whose kind is in the form of `qualified_kind`."""
-    kind, _, group = kind.partition(".")
-    return ObjectId(group=group, kind=kind, namespace=namespace, name=name)
 
 
 def pod_matches(selector: Selector, pod: PodTemplate) -> bool:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
-from charts_py.contract.accessors import entries, mapping, text
-from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.accessors import entries, mapping, text, walk
+from charts_py.contract.manifest import Manifest, ObjectId, object_id, qualified_kind
 
 GATEWAY_GROUP: Final = "gateway.networking.k8s.io"
 GATEWAY_ROUTES: Final = tuple(
@@ -14,6 +14,9 @@ GATEWAY_ROUTES: Final = tuple(
 )
 HTTP_PROXY: Final = "HTTPProxy.projectcontour.io"
 INGRESS: Final = "Ingress.networking.k8s.io"
+ISTIO_GATEWAY: Final = "Gateway.networking.istio.io"
+MESH: Final = "mesh"
+"""The reserved gateway name that means every sidecar."""
 VIRTUAL_SERVICE: Final = "VirtualService.networking.istio.io"
 TRAEFIK_ROUTES: Final = tuple(
     f"IngressRoute{protocol}.traefik.{domain}"
@@ -47,7 +50,7 @@ def backends(route: ObjectId, manifest: Manifest | None) -> Iterator[tuple[str, 
         is_service = text(entry, "kind") in ("", "Service") and not text(entry, "group")
         # In Traefik, NAME@PROVIDER is defined outside Kubernetes.
         if name and is_service and "@" not in name:
-            service = ObjectId(group="", kind="Service", namespace=namespace or route.namespace, name=name)
+            service = object_id("Service", namespace or route.namespace, name)
             yield field, Backend(service, _port(entry))
 
 
@@ -62,3 +65,13 @@ def parent_gateway(route: ObjectId, parent: Mapping[str, Any]) -> ObjectId | Non
         return None
     namespace = text(parent, "namespace") or route.namespace
     return ObjectId(group=GATEWAY_GROUP, kind="Gateway", namespace=namespace, name=text(parent, "name"))
+
+
+def istio_gateways(route: ObjectId, manifest: Manifest) -> dict[str, ObjectId]:
+    """Return the Gateways of a VirtualService by their fields. Other routes have none."""
+    gateways = {}
+    for field, entry in walk(manifest, "spec.gateways[]"):
+        if qualified_kind(route) == VIRTUAL_SERVICE and isinstance(entry, str) and entry != MESH:
+            namespace, _, name = entry.rpartition("/")
+            gateways[field] = object_id(ISTIO_GATEWAY, namespace or route.namespace, name)
+    return gateways

@@ -12,7 +12,7 @@ from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
 from charts_py.review.region_objects import RegionObjects
-from charts_py.review.rules.hosts import INGRESS, VIRTUAL_SERVICE
+from charts_py.validation.checks.route_backends import INGRESS, VIRTUAL_SERVICE
 
 _MAX_LISTED: Final = 5
 _ANY_HOST: Final = "*"

@@ -9,11 +9,11 @@ from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, string_map, text, value_at
 from charts_py.contract.finding import Finding
 from charts_py.contract.kinds import CLUSTER_SCOPED, is_built_in
-from charts_py.contract.manifest import Manifest, qualified_kind
+from charts_py.contract.manifest import Manifest, object_id, qualified_kind
 from charts_py.contract.settings.database_parameters import postgresql_problem, redis_problem
 from charts_py.contract.workload_kinds import FINISHING
 from charts_py.fleet.databases import cloudnative_pg
-from charts_py.validation.checks.cluster_view import POD, ClusterView, object_id
+from charts_py.validation.checks.cluster_view import POD, ClusterView
 from charts_py.validation.checks.pods import PodTemplate
 from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
 from charts_py.validation.checks.rules.network import check_service_port

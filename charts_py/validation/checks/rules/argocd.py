@@ -9,7 +9,7 @@ from charts_py.contract import labels, names, selectors
 from charts_py.contract.accessors import entries, mapping, mappings, text, texts, value_at, walk
 from charts_py.contract.finding import Finding
 from charts_py.contract.kinds import is_built_in
-from charts_py.contract.manifest import ObjectId, qualified_kind
+from charts_py.contract.manifest import ObjectId, object_id, qualified_kind
 from charts_py.contract.repository import GENERATED
 from charts_py.inputs.credential_patterns import credential_fields
 from charts_py.validation.argocd_project import (
@@ -20,7 +20,6 @@ from charts_py.validation.argocd_project import (
     literal_destinations,
 )
 from charts_py.validation.checks.argocd_view import Application, ArgoView
-from charts_py.validation.checks.cluster_view import object_id
 from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
 from charts_py.validation.checks.rules.credentials import source_credential_message
 

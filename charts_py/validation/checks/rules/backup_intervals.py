@@ -12,9 +12,9 @@ from charts_py.contract.accessors import text, value_at
 from charts_py.contract.cron import longest_gap
 from charts_py.contract.durations import GO_UNITS, duration_seconds
 from charts_py.contract.finding import Finding
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, object_id
 from charts_py.contract.program.wording import short_duration
-from charts_py.validation.checks.cluster_view import ClusterView, object_id
+from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 
 _ALERT: Final = "NovaCronBackupLate"

@@ -9,8 +9,8 @@ from typing import Final
 
 from charts_py.contract.accessors import mapping, mappings, text, walk
 from charts_py.contract.finding import Finding
-from charts_py.contract.manifest import ObjectId
-from charts_py.validation.checks.cluster_view import ClusterView, object_id
+from charts_py.contract.manifest import ObjectId, object_id
+from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pods import CONTAINERS, PodTemplate
 from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
 from charts_py.validation.checks.secret_producers import SecretName, secret_producers

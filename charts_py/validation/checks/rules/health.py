@@ -10,11 +10,11 @@ from charts_py.contract import names, selectors
 from charts_py.contract.accessors import integer, mapping, number, text, texts
 from charts_py.contract.finding import Finding
 from charts_py.contract.image_reference import Image
-from charts_py.contract.manifest import ObjectId, qualified_kind
+from charts_py.contract.manifest import ObjectId, object_id, qualified_kind
 from charts_py.contract.scheduling import pod_resources
 from charts_py.contract.schema.quantity import Quantity, is_smaller, parse_quantity
 from charts_py.contract.workload_kinds import REPLICATED, SURGING, autoscaler_kind
-from charts_py.validation.checks.cluster_view import ClusterView, object_id
+from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pods import Container, PodTemplate
 from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 from charts_py.validation.checks.rules.consensus import is_consensus, voter_count

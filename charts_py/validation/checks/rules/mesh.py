@@ -9,15 +9,14 @@ from typing import Any, Final
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import entries, mapping, mappings, number, string_map, text, texts, walk
 from charts_py.contract.finding import Finding
-from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.validation.checks.cluster_view import ClusterView, object_id
+from charts_py.contract.manifest import Manifest, ObjectId, object_id
+from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.listeners import host_matches, hosts_overlap
+from charts_py.validation.checks.route_backends import ISTIO_GATEWAY, MESH, VIRTUAL_SERVICE, istio_gateways
 from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
 from charts_py.validation.checks.rules.network import check_service_port, selector_advice
 
-VIRTUAL_SERVICE: Final = "VirtualService.networking.istio.io"
 DESTINATION_RULE: Final = "DestinationRule.networking.istio.io"
-GATEWAY: Final = "Gateway.networking.istio.io"
 PEER_AUTHENTICATION: Final = "PeerAuthentication.security.istio.io"
 AUTHORIZATION_POLICY: Final = "AuthorizationPolicy.security.istio.io"
 WORKLOAD_SELECTOR_PATHS: Final = {
@@ -26,16 +25,13 @@ WORKLOAD_SELECTOR_PATHS: Final = {
     AUTHORIZATION_POLICY: "spec.selector.matchLabels",
     "Telemetry.telemetry.istio.io": "spec.selector.matchLabels",
     "WasmPlugin.extensions.istio.io": "spec.selector.matchLabels",
-    GATEWAY: "spec.selector",
+    ISTIO_GATEWAY: "spec.selector",
     "Sidecar.networking.istio.io": "spec.workloadSelector.labels",
     "EnvoyFilter.networking.istio.io": "spec.workloadSelector.labels",
     DESTINATION_RULE: "spec.workloadSelector.matchLabels",
     "ServiceEntry.networking.istio.io": "spec.workloadSelector.labels",
 }
 """The path of the pod labels that each kind selects."""
-
-MESH: Final = "mesh"
-"""The reserved gateway name that means every sidecar."""
 
 
 def _workload_selectors(
@@ -46,7 +42,7 @@ def _workload_selectors(
         for identity, field, value in view.fields(kind, WORKLOAD_SELECTOR_PATHS[kind]):
             if match_labels := string_map(value):
                 # A Gateway, and any object in the root namespace, selects workloads in all namespaces.
-                everywhere = kind == GATEWAY or identity.namespace == names.ISTIO_NAMESPACE
+                everywhere = kind == ISTIO_GATEWAY or identity.namespace == names.ISTIO_NAMESPACE
                 namespaces = None if everywhere else [identity.namespace]
                 yield identity, field, selectors.from_labels(match_labels), namespaces
 
@@ -121,7 +117,7 @@ def mesh_principal_missing(view: ClusterView) -> Iterator[Finding]:
 @rule("gateway-secret-missing", RuleSeverity.REFERENCE)
 def gateway_secret_missing(view: ClusterView) -> Iterator[Finding]:
     """Every TLS Secret of an Istio Gateway exists in the namespace of the gateway's pods."""
-    for identity, manifest in view.of_kinds(GATEWAY):
+    for identity, manifest in view.of_kinds(ISTIO_GATEWAY):
         selector = selectors.from_labels(string_map(manifest, "spec", "selector"))
         pod_namespaces = {pod.namespace for pod in view.matching_pods(selector)}
         pod_namespaces |= {item.namespace for item in view.external_pods(selector) if item.labels}
@@ -134,22 +130,12 @@ def gateway_secret_missing(view: ClusterView) -> Iterator[Finding]:
                     yield replace(finding, fix=fix)
 
 
-def _gateways(
-    view: ClusterView, identity: ObjectId, manifest: Manifest
-) -> Iterator[tuple[str, str, str, Manifest | None]]:
-    for field, gateway in walk(manifest, "spec.gateways[]"):
-        if isinstance(gateway, str) and gateway != MESH:
-            namespace, _, name = gateway.rpartition("/")
-            namespace = namespace or identity.namespace
-            yield field, namespace, name, view.get(GATEWAY, namespace, name)
-
-
 @rule("virtual-service-gateway-missing", RuleSeverity.REFERENCE)
 def virtual_service_gateway_missing(view: ClusterView) -> Iterator[Finding]:
     """Every Gateway that a VirtualService names exists."""
     for identity, manifest in view.of_kinds(VIRTUAL_SERVICE):
-        for field, namespace, name, _ in _gateways(view, identity, manifest):
-            yield from view.check_reference(identity, field, GATEWAY, namespace, name)
+        for field, gateway in istio_gateways(identity, manifest).items():
+            yield from view.check_reference(identity, field, ISTIO_GATEWAY, gateway.namespace, gateway.name)
 
 
 @rule("virtual-service-host-unserved", RuleSeverity.REFERENCE)
@@ -157,18 +143,18 @@ def virtual_service_host_unserved(view: ClusterView) -> Iterator[Finding]:
     """Every host of a VirtualService is served by one of its Gateways, or is a Service of the mesh."""
     for identity, field, host in view.texts(VIRTUAL_SERVICE, "spec.hosts[]"):
         manifest = view.by_id[identity]
-        gateways = list(_gateways(view, identity, manifest))
+        gateways = istio_gateways(identity, manifest).values()
         bound = texts(manifest, "spec", "gateways")
         in_mesh = resolve_host(view, host, identity.namespace) is not None
         if not in_mesh and (not bound or bound == [MESH]):
             yield _unresolved_host(view, identity, field, host)
         # The hosts of an external Gateway are unknown.
-        defined = [gateway for _, _, _, gateway in gateways if gateway is not None]
+        defined = [view.by_id[gateway] for gateway in gateways if gateway in view.by_id]
         served = sorted({each for gateway in defined for each in _hosts_for(gateway, identity.namespace)})
         if in_mesh or not gateways or len(defined) < len(gateways):
             continue
         if not any(hosts_overlap(each, host) for each in served):
-            listing = ", ".join(f"{namespace}/{name}" for _, namespace, name, _ in gateways)
+            listing = ", ".join(f"{gateway.namespace}/{gateway.name}" for gateway in gateways)
             problem = (
                 f"Gateway {listing} serves {', '.join(served) or 'no host'} for this namespace, not {host}"
             )

@@ -9,8 +9,8 @@ from typing import Any, Final
 from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import entries, mapping, mappings, number, text, value_at, walk
 from charts_py.contract.finding import Finding
-from charts_py.contract.manifest import ObjectId
-from charts_py.validation.checks.cluster_view import ClusterView, object_id
+from charts_py.contract.manifest import ObjectId, object_id
+from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pods import PodTemplate, format_ports
 from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
 

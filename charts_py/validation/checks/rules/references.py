@@ -9,8 +9,8 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, string_map, text, texts
 from charts_py.contract.finding import Finding
-from charts_py.contract.manifest import ObjectId
-from charts_py.validation.checks.cluster_view import POD, ClusterView, object_id
+from charts_py.contract.manifest import ObjectId, object_id
+from charts_py.validation.checks.cluster_view import POD, ClusterView
 from charts_py.validation.checks.rule import Rule, RuleSeverity, rule, violation
 from charts_py.validation.checks.rules.backup import BACKUPS
 from charts_py.validation.checks.rules.mesh import WORKLOAD_SELECTOR_PATHS

@@ -9,8 +9,8 @@ from typing import Final
 from charts_py.contract.accessors import entries, mappings, text, texts
 from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
-from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
-from charts_py.validation.checks.cluster_view import ClusterView, object_id
+from charts_py.contract.manifest import Manifest, ObjectId, object_id, qualified_kind
+from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.listeners import Listener, attach, serves
 from charts_py.validation.checks.route_backends import (
     GATEWAY_GROUP,

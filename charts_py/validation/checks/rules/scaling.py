@@ -8,7 +8,7 @@ from typing import Final
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import mapping, mappings, text, value_at, walk
 from charts_py.contract.finding import Finding
-from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.manifest import Manifest, ObjectId, object_id, qualified_kind
 from charts_py.contract.third_party import minor_number
 from charts_py.contract.workload_kinds import (
     AUTOSCALER_KINDS,
@@ -21,7 +21,7 @@ from charts_py.contract.workload_kinds import (
     target_field,
     template_owner,
 )
-from charts_py.validation.checks.cluster_view import ClusterView, object_id
+from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 
 HORIZONTAL: Final = " ".join(AUTOSCALER_KINDS)

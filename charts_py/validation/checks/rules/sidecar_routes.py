@@ -15,11 +15,12 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.accessors import mappings, number, texts
 from charts_py.contract.finding import Finding
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, object_id
 from charts_py.resources.mesh.routes import sidecar_routes_name
-from charts_py.validation.checks.cluster_view import ClusterView, object_id
+from charts_py.validation.checks.cluster_view import ClusterView
+from charts_py.validation.checks.route_backends import MESH, VIRTUAL_SERVICE
 from charts_py.validation.checks.rule import RuleSeverity, rule, violation
-from charts_py.validation.checks.rules.mesh import CLUSTER_DOMAIN, MESH, VIRTUAL_SERVICE
+from charts_py.validation.checks.rules.mesh import CLUSTER_DOMAIN
 
 _BUILT_IN: Final = frozenset(
     object_id(VIRTUAL_SERVICE, names.NAMESPACE, sidecar_routes_name(service))

@@ -9,8 +9,9 @@ from charts_py.contract import labels, selectors
 from charts_py.contract.access.ports import CONTAINER_PORTS
 from charts_py.contract.accessors import mapping, text, texts, value_at, walk
 from charts_py.contract.finding import Finding
+from charts_py.contract.manifest import object_id
 from charts_py.contract.workload_kinds import ROLLED_OUT
-from charts_py.validation.checks.cluster_view import ClusterView, object_id
+from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pods import CONTAINERS
 from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
 from charts_py.validation.checks.rules.network import service_selector
