@@ -16,8 +16,7 @@ from charts_py.fleet.problem import format_path
 from charts_py.inputs.positions import Node
 from charts_py.inputs.yaml_loader import Document, load_manifests
 from charts_py.review.change import Change, changes
-from charts_py.review.images import image_changes
-from charts_py.review.model import Verdict, configuration
+from charts_py.review.model import Verdict
 
 DocumentKey = tuple[str, str | None]
 """The kind and name of a document. One with `generateName` has no name."""
@@ -40,7 +39,7 @@ def edited_lines(file: str, old: bytes | None, new: bytes | None, identity: Obje
 def edited_images(file: str, old: bytes | None, new: bytes | None, verdict: Verdict) -> Iterator[Cause]:
     """Yield the edited entries of a team's image file whose image an object gains or loses."""
     before, after = (_parse_image_file(file, side or b"").entries_by_path for side in (old, new))
-    pairs = list(image_changes(configuration(verdict.old), configuration(verdict.new)))
+    pairs = verdict.image_changes
     lost, gained = {pair[0] for pair in pairs}, {pair[1] for pair in pairs}
     for key, entry in after.items():
         is_edited = key not in before or before[key].reference != entry.reference

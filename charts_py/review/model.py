@@ -19,6 +19,7 @@ from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.inputs.positions import KeyPath
 from charts_py.review.change import Change, Operation
 from charts_py.review.helm_values import with_helm_values
+from charts_py.review.images import image_changes
 from charts_py.review.region_objects import RegionObjects
 from charts_py.review.unified_diff import CONTEXT_LINES, Line, object_diff
 
@@ -309,6 +310,13 @@ class Verdict:
         """Return the verdict with further risks, the most severe first."""
         merged = tuple(sorted((*self.risks, *risks), key=lambda risk: risk.severity, reverse=True))
         return self if merged == self.risks else replace(self, risks=merged)
+
+    @cached_property
+    def image_changes(self) -> list[tuple[Image | None, Image | None]]:
+        """The old and the new image of each container or chart whose image differs."""
+        if self.changes and all(change.steps[:1] == ("metadata",) for change in self.changes):
+            return []
+        return list(image_changes(configuration(self.old), configuration(self.new)))
 
     @cached_property
     def diff(self) -> tuple[Line, ...]:

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.wording import join_truncated
-from charts_py.review.images import find_images, image_changes
+from charts_py.review.images import find_images
 from charts_py.review.model import ManifestLookup, Verdict, configuration
 from charts_py.review.pod_index import POD_KINDS
 
@@ -36,9 +36,9 @@ def _new_images(verdicts: Sequence[Verdict]) -> dict[tuple[str, str | None, str]
     """Return the images that replace others in the user's objects, by environment, namespace and name."""
     images: dict[tuple[str, str | None, str], set[Image]] = {}
     for verdict in verdicts:
-        if verdict.built_in or all(change.steps[:1] == ("metadata",) for change in verdict.changes):
+        if verdict.built_in or not verdict.changes:
             continue
-        for old, new in image_changes(configuration(verdict.old), configuration(verdict.new)):
+        for old, new in verdict.image_changes:
             if old is None or new is None or new.is_chart:
                 continue
             for cluster in verdict.clusters:

@@ -16,8 +16,7 @@ from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import qualified_kind
 from charts_py.contract.program.wording import pluralize
 from charts_py.inputs.redactor import PLACEHOLDER
-from charts_py.review.images import image_changes
-from charts_py.review.model import Effect, Report, Verdict, configuration
+from charts_py.review.model import Effect, Report, Verdict
 from charts_py.review.redact import with_old_placeholders
 from charts_py.review.renames import find_renames
 from charts_py.review.report import descriptions
@@ -244,7 +243,7 @@ def images(report: Report) -> list[ImageChange]:
         (pair, verdict)
         for verdict in report.verdicts
         if _may_change_images(verdict)
-        for pair in image_changes(configuration(verdict.old), configuration(verdict.new))
+        for pair in verdict.image_changes
     )
     groups = group_by(pairs, lambda each: each[0])
     regions_by_change = {pair: regions(verdict for _, verdict in group) for pair, group in groups.items()}
@@ -262,9 +261,7 @@ def images(report: Report) -> list[ImageChange]:
 def _may_change_images(verdict: Verdict) -> bool:
     if verdict.kept_by_override:
         return False
-    if verdict.changes:
-        return not all(change.steps[:1] == ("metadata",) for change in verdict.changes)
-    return not verdict.built_in and verdict.effect is not Effect.LEFT
+    return bool(verdict.changes) or (not verdict.built_in and verdict.effect is not Effect.LEFT)
 
 
 def _columns(old: Image | None, new: Image | None) -> tuple[str, str, str]:

@@ -331,5 +331,5 @@ def plaintext_secret_committed(review: ObjectReview) -> Iterator[Finding]:
             RiskRule.SECRET_IN_GIT,
             "everyone who can read the repository or its history can read its values",
             "provide the values with External Secrets or Sealed Secrets, and then rotate them",
-            severity=level,
+            severity=min(level, Severity.DANGER),
         )

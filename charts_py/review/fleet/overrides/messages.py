@@ -11,8 +11,7 @@ from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
 from charts_py.review.fleet.overrides.commits import Transition
-from charts_py.review.images import image_changes
-from charts_py.review.model import Report, Verdict, configuration
+from charts_py.review.model import Report, Verdict
 
 _MAX_LISTED: Final = 5
 _FIND_RUNNING: Final = (
@@ -86,7 +85,7 @@ def _risk(transition: Transition, impact: Impact) -> Finding:
 
 def _summary(verdict: Verdict) -> str:
     details = [str(verdict.effect)]
-    for old, new in image_changes(configuration(verdict.old), configuration(verdict.new)):
+    for old, new in verdict.image_changes:
         if old and new:
             details.append(f"{old.reference} -> {new.reference}")
     details += [f"danger {risk.rule}" for risk in verdict.risks if risk.severity is Severity.DANGER]

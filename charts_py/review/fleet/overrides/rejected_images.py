@@ -15,7 +15,7 @@ from charts_py.inputs.git import git_paths, read_at_commit, shallow_advice
 from charts_py.resources.argocd.deployed import Deployed
 from charts_py.review.fleet.overrides.history import OverrideRecord, avoided_commits, read_overrides
 from charts_py.review.fleet.overrides.pins import RegionLayer
-from charts_py.review.images import find_images, image_changes, is_same_build
+from charts_py.review.images import find_images, is_same_build
 from charts_py.review.model import Report, Verdict, configuration
 
 UNCHECKED: Final = "could not check whether a region was rolled back from the new images"
@@ -87,8 +87,7 @@ def review_new_images(
 
 
 def _new_images(verdict: Verdict) -> list[Image]:
-    changes = image_changes(configuration(verdict.old), configuration(verdict.new))
-    return list(dict.fromkeys(new for _, new in changes if new))
+    return list(dict.fromkeys(new for _, new in verdict.image_changes if new))
 
 
 def _risks(verdict: Verdict, rejected: Sequence[RejectedImage], deployed: Deployed) -> Iterator[Finding]:
