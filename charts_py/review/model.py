@@ -84,6 +84,8 @@ APPLICATION: Final = "Application.argoproj.io"
 APPLICATIONS: Final = (APPLICATION, "ApplicationSet.argoproj.io")
 NETWORK_POLICY: Final = "NetworkPolicy.networking.k8s.io"
 PROJECT: Final = "AppProject.argoproj.io"
+ROLES: Final = ("ClusterRole.rbac.authorization.k8s.io", "Role.rbac.authorization.k8s.io")
+BINDINGS: Final = ("RoleBinding.rbac.authorization.k8s.io", "ClusterRoleBinding.rbac.authorization.k8s.io")
 _KINDS_WITH_VOLUMES: Final = ("PersistentVolumeClaim", "StatefulSet.apps", POSTGRESQL, REDIS)
 
 _NOT_CONFIGURATION: Final = ("ConfigMap", CRD, "Secret")

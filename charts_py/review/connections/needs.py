@@ -14,12 +14,11 @@ from charts_py.contract.accessors import mappings, number, string_map, text, val
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.review.connections.addresses import Address, addresses_in, own_addresses, uses_proxy
 from charts_py.review.connections.policies import Direction, Labels, Pods, Policies, Port
-from charts_py.review.model import NETWORK_POLICY
+from charts_py.review.model import BINDINGS, NETWORK_POLICY
 from charts_py.review.pod_index import POD_KINDS, PodIndex
 from charts_py.review.pod_references import references_to
 from charts_py.validation.checks.pods import PodTemplate
 
-BINDINGS: Final = ("RoleBinding.rbac.authorization.k8s.io", "ClusterRoleBinding.rbac.authorization.k8s.io")
 DNS: Final = "DNS (UDP port 53)"
 API_SERVER: Final = "the API server"
 

@@ -133,7 +133,8 @@ class _ChartReviewer:
     def report(self) -> Report:
         verdicts = []
         for verdict in self._verdicts:
-            verdicts.append(_with_unused_values(verdict, self._unused_by_application.get(verdict.object)))
+            unused = self._unused_by_application.get(verdict.object, UnusedInputs())
+            verdicts.append(verdict.with_risks(each.risk for each in unused.confirmed))
         return Report(
             verdicts=[*verdicts, *judge_objects(self._changed_objects())],
             not_evaluated=self._not_evaluated,
@@ -226,12 +227,6 @@ class _ChartReviewer:
             names = join_truncated(sorted(charts), 10)
             yield f"The report omits the objects inside these charts: {names}. {advice}"
         yield from sorted({note for unused in self._unused_by_application.values() for note in unused.notes})
-
-
-def _with_unused_values(verdict: Verdict, unused: UnusedInputs | None) -> Verdict:
-    if unused is None:
-        return verdict
-    return replace(verdict, risks=(*verdict.risks, *(each.risk for each in unused.confirmed)))
 
 
 def _request(application: Manifest | None, kubernetes: str) -> Request | None:

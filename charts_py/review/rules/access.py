@@ -14,12 +14,9 @@ from charts_py.contract.risks import RiskRule
 from charts_py.inputs.redactor import is_encrypted
 from charts_py.renderers.random_marks import PREVIOUS, RANDOM
 from charts_py.resources.credentials.accounts import is_account_rbac
-from charts_py.review.model import POSTGRESQL, PROJECT, REDIS, ObjectReview
+from charts_py.review.model import BINDINGS, POSTGRESQL, PROJECT, REDIS, ROLES, ObjectReview
 from charts_py.review.rule_registry import on_apply
 
-_RBAC: Final = "rbac.authorization.k8s.io"
-ROLES: Final = (f"ClusterRole.{_RBAC}", f"Role.{_RBAC}")
-BINDINGS: Final = (f"ClusterRoleBinding.{_RBAC}", f"RoleBinding.{_RBAC}")
 _ESCALATING: Final = frozenset({"bind", "escalate", "impersonate"})
 _ESCALATING_GROUPS: Final = frozenset(
     {

@@ -108,7 +108,7 @@ def handover_record_dropped(review: ObjectReview) -> Iterator[Finding]:
 def project_narrowed(review: ObjectReview) -> Iterator[Finding]:
     if not (review.is_a(PROJECT) and review.built_in and review.updated):
         return
-    old, new = _grants(review.old), _grants(review.new)
+    old, new = Grants.of_project(review.old), Grants.of_project(review.new)
     clusters = {cluster for cluster, _ in new.namespaces}
     lost = {kind for _, kind in old.kinds - new.kinds}
     lost |= {f"{kind} {name}" for _, kind, name in old.cluster_objects - new.cluster_objects}
@@ -125,15 +125,17 @@ def project_narrowed(review: ObjectReview) -> Iterator[Finding]:
 def project_enters_other_namespace(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """Compare a hand-written AppProject with the others. `review/fleet/` compares the generated ones."""
     if review.is_a(PROJECT) and not review.built_in:
-        projects = {ObjectId.of(project).name: _grants(project) for project in cluster.remaining(PROJECT)}
-        projects |= {other.object.name: _grants(other.old) for other in cluster.changed(PROJECT)}
+        projects = {
+            ObjectId.of(project).name: Grants.of_project(project) for project in cluster.remaining(PROJECT)
+        }
+        projects |= {other.object.name: Grants.of_project(other.old) for other in cluster.changed(PROJECT)}
         yield from entered_namespaces(review, projects)
 
 
 def entered_namespaces(review: ObjectReview, projects: Mapping[str, Grants]) -> Iterator[Finding]:
     """Yield a risk for each namespace that an AppProject gains, and that one of `projects` already had."""
-    known = _grants(review.old).namespace_names
-    gained = {pair for pair in _grants(review.new).namespaces if pair[1] not in known}
+    known = Grants.of_project(review.old).namespace_names
+    gained = {pair for pair in Grants.of_project(review.new).namespaces if pair[1] not in known}
     for name, grants in sorted(projects.items()):
         for namespace in sorted({namespace for _, namespace in gained & grants.namespaces}):
             yield Finding(
@@ -142,7 +144,3 @@ def entered_namespaces(review: ObjectReview, projects: Mapping[str, Grants]) -> 
                 "there",
                 "use a namespace of this team, or make sure that the other team agrees",
             )
-
-
-def _grants(project: Manifest | None) -> Grants:
-    return Grants.of_project(project)

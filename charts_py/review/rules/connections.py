@@ -12,11 +12,11 @@ from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.connections.addresses import own_addresses
-from charts_py.review.connections.needs import BINDINGS, Block, ClosedPort, Need, Network
+from charts_py.review.connections.needs import Block, ClosedPort, Need, Network
 from charts_py.review.connections.other_policies import UNANALYZED_KINDS, unanalyzed_policy
 from charts_py.review.connections.policies import Direction, may_allow
 from charts_py.review.connections.routes import routed_paths
-from charts_py.review.model import NETWORK_POLICY, ObjectReview
+from charts_py.review.model import BINDINGS, NETWORK_POLICY, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.pod_references import references_to
 from charts_py.review.rule_registry import on_apply, on_prune

@@ -11,7 +11,7 @@ from charts_py.contract.deletion_protection import holds_data
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.risks import RiskRule
 from charts_py.review.entry_points import EXTERNAL_SERVICE_TYPES
-from charts_py.review.model import APPLICATIONS, POSTGRESQL, ObjectReview
+from charts_py.review.model import APPLICATIONS, BINDINGS, POSTGRESQL, ROLES, ObjectReview
 from charts_py.review.rule_registry import on_leave
 from charts_py.review.rules import access, hosts, removal
 
@@ -40,7 +40,7 @@ def workload_left_running(review: ObjectReview) -> Iterator[Finding]:
 def access_left_in_force(review: ObjectReview) -> Iterator[Finding]:
     if _is_deleted_after_sync(review):
         return
-    if review.is_a(*access.BINDINGS) and sequence(review.old, "subjects"):
+    if review.is_a(*BINDINGS) and sequence(review.old, "subjects"):
         yield _binding_risk(review)
     consequence = _other_grant(review)
     if consequence:
@@ -74,7 +74,7 @@ def _other_grant(review: ObjectReview) -> str:
         return "the cluster can still read secrets through it"
     if review.is_a("Secret", "ExternalSecret.external-secrets.io"):
         return "its credentials stay in the cluster"
-    if review.is_a(*access.ROLES) and not review.no_longer_synced:
+    if review.is_a(*ROLES) and not review.no_longer_synced:
         return "any binding to this role still grants its permissions"
     if review.is_a("AppProject.argoproj.io"):
         return "Applications can still deploy through this project"

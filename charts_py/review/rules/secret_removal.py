@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any, Final
 
+from charts_py.contract import labels
 from charts_py.contract.accessors import mapping, text, walk_mappings
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
@@ -21,8 +22,7 @@ _PROVIDER_KINDS: Final = (
     *(f"{kind}.cert-manager.io" for kind in ("ClusterIssuer", "Issuer")),
 )
 _ANY_NAMESPACE: Final = "*"
-_ARGOCD_LABEL: Final = "argocd.argoproj.io/secret-type"
-"""Argo CD finds its Secrets by this label instead of by name."""
+
 
 _IN_USE: Final = Finding(
     RiskRule.DEPENDENCY_REMOVED, "pods that use it can no longer start", "remove the references to it first"
@@ -98,7 +98,8 @@ def secret_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Fin
     mentions = cluster.index(_mentions)
     user = mentions.get((review.object.namespace, name)) or mentions.get((_ANY_NAMESPACE, name))
     templates = (review.old, mapping(review.old, "spec", "target", "template"))
-    is_for_argocd = any(_ARGOCD_LABEL in mapping(template, "metadata", "labels") for template in templates)
+    # Argo CD finds its Secrets by this label instead of by name.
+    is_for_argocd = any(labels.ARGOCD_SECRET in mapping(each, "metadata", "labels") for each in templates)
     if user is not None and qualified_kind(user) in POD_KINDS:
         yield _IN_USE
     elif user is not None or is_for_argocd:
