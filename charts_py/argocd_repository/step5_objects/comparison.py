@@ -16,7 +16,6 @@ from charts_py.argocd_repository.step5_objects.causes import Causes
 from charts_py.argocd_repository.step5_objects.fates import ApplicationFates
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.argocd_repository.step5_objects.selection import Selection
-from charts_py.argocd_repository.step5_objects.synced_applications import SyncedApplications
 from charts_py.argocd_repository.validation.levels import secret_level
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
@@ -37,7 +36,6 @@ class ObjectComparison:
         self._selection = selection
         self.neighbors = Neighbors(placement, selection.targets[placement.revisions[-1]])
         self._fates = ApplicationFates(placement)
-        self._applications = SyncedApplications(placement)
         self._causes = Causes(placement.revisions, selection.changed_paths)
         self._old, self._new = (self._index(revision) for revision in placement.revisions)
         self._sharing_risks = partial(sharing_risks, old_groups=sharing_groups(self._old.values()))
@@ -121,7 +119,7 @@ class ObjectComparison:
         )
         return RegionObjects.of(
             (placed.manifest for placed in objects),
-            application=partial(self._applications.find, cluster),
+            application=partial(self._fates.synced, cluster),
             validation_context=context,
             is_complete=is_whole_change_known and not unread_namespaces,
         )

@@ -1,7 +1,8 @@
-"""Find what a change does to the Applications that lose objects."""
+"""Find the Applications after a change, and what it does to those that lose objects."""
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final
 
 from charts_py.argocd_repository.step3_applications.applications import DiscoveredApplication
@@ -13,6 +14,7 @@ from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
 from charts_py.review.breakage.controllers import is_run_by_operator
 from charts_py.review.model import ORPHANED, Effect, Removal
+from charts_py.review.region_objects import SyncedApplication
 from charts_py.review.sync import Fate
 
 _POLICIES_WITHOUT_DELETION: Final = ("create-only", "create-update")
@@ -31,6 +33,21 @@ class ApplicationFates:
             if each.identity.kind == "ApplicationSet"
         }
         self._targets = group_by(self._after.targets, lambda target: target.application)
+        self._by_name = group_by(filter(None, self._targets), lambda application: application.name)
+
+    def synced(self, cluster: str, name: str) -> SyncedApplication | None:
+        """Return the Application that syncs to a cluster, or else the one that its Argo CD manages.
+
+        Its objects are rendered only if a risk rule reads them.
+        """
+        namesakes = self._by_name.get(name, ())
+        matches = [each for each in namesakes if self._placement.cluster_of(each) == cluster]
+        matches = matches or [each for each in namesakes if self._placement.instance_of(each) == cluster]
+        # Applications of one name that disagree about their options prove nothing.
+        if not matches or any(each.sync_options != matches[0].sync_options for each in matches):
+            return None
+        place = partial(self._placement.place_untouched, self._targets[matches[0]])
+        return SyncedApplication(matches[0], lambda: (placed.manifest for placed in place()))
 
     def fate_of(self, old: PlacedManifest, new: PlacedManifest | None) -> Fate:
         if old.generated is not None:
