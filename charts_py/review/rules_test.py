@@ -100,3 +100,12 @@ def test_new_image_of_a_job_is_refused_unless_argo_cd_recreates_the_job(name, va
 
 def test_object_with_prune_false_stays_in_the_cluster():
     assert verdict("Namespace", annotated(OPTIONS, "Prune=false"), None).effect is Effect.LEFT
+
+
+@pytest.mark.parametrize(
+    ("kind", "body"), [("Job", annotated(HOOK, "PreSync")), ("Cluster", annotated(OPTIONS, "Prune=false"))]
+)
+def test_unchanged_object_that_is_never_pruned_can_move_to_another_application(kind, body):
+    """Argo CD skips hooks in `getSyncTasks`, and objects with Prune=false in `pruneObject`."""
+    files = [changed_file(kind, body, None), changed_file(kind, None, body, layer="app")]
+    assert review_files(files, lookup) == []

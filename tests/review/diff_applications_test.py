@@ -93,6 +93,15 @@ def test_application_that_keeps_only_a_hook_is_emptied(fleet):
     assert risks(fleet.report(code=1)) == {"danger application-emptied ConfigMap"}
 
 
+def test_emptied_application_without_allow_empty_leaves_its_objects(fleet):
+    """Argo CD's `autoSync` skips a sync that would prune everything. Only synth adds allowEmpty."""
+    git(fleet.root, "rm", "-rq", "generated/lab/west/app/payments")
+    (verdict,) = fleet.report(code=0)["verdicts"]
+    assert (verdict["object"], verdict["effect"]) == ("ConfigMap payments/ledger", "left in the cluster")
+    assert "without allowEmpty" in verdict["detail"]
+    assert verdict["risks"] == []
+
+
 def test_team_that_enters_the_namespace_of_another_team_gains_rights(fleet):
     fleet.set_objects(shop=[SETTINGS, PRICES, UNINSTALL, manifest("ConfigMap", "spy", namespace="payments")])
     report = fleet.report(code=1)
