@@ -101,7 +101,7 @@ def setting_for_field(identity: ObjectId, field: str) -> KeyPath:
     return ()
 
 
-def _setting_cause(file: FleetSource, region: Region, setting: KeyPath) -> Cause:
+def setting_cause(file: FleetSource, region: Region, setting: KeyPath) -> Cause:
     path = setting_path(file.root, region.position, setting)
     return cause_at(file.source.file, file.root.mark_of(path), format_path(path))
 
@@ -119,7 +119,7 @@ def _find_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
                 origin = file.origins.get(region, {}).get(finding.object)
                 if origin is not None and finding.field != PATCHES:
                     return Cause(file=origin[0], line=origin[1], column=1, path=finding.field)
-                return _setting_cause(file, settings, setting_for_field(finding.object, finding.field))
+                return setting_cause(file, settings, setting_for_field(finding.object, finding.field))
             return _waiver_cause(file, finding)
     return None
 
@@ -133,7 +133,7 @@ def _credential_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause |
     # Try the longest name first, so that region `eu` does not match the Applications of region `eu-west`.
     for file, region in sorted(regions, key=lambda each: -len(each[1].path)):
         if finding.object.name.startswith(names.region_application(region.environment, region.name, "")):
-            return _setting_cause(file, region, ("addOns",))
+            return setting_cause(file, region, ("addOns",))
     return None
 
 

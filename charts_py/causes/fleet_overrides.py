@@ -9,6 +9,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final
 
+from charts_py.causes.findings import setting_cause
 from charts_py.causes.patch_lines import patch_cause
 from charts_py.contract.accessors import descendants, value_at_field
 from charts_py.contract.finding import Cause, Finding, cause_at
@@ -17,7 +18,6 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.additions import patch_keys
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.image_files import ImageFile, read_image_files
-from charts_py.fleet.merge import setting_path
 from charts_py.fleet.problem import format_path
 from charts_py.resources.additions import environment, variable_setting
 
@@ -73,9 +73,8 @@ class FleetOverrides:
         if environment(region, finding.object.name).get(name) != value:
             return None
 
-        file = self._files[region.environment]
-        path = setting_path(file.root, region.position, variable_setting(region, finding.object.name, name))
-        return cause_at(file.source.file, file.root.mark_of(path), format_path(path))
+        setting = variable_setting(region, finding.object.name, name)
+        return setting_cause(self._files[region.environment], region, setting)
 
     def _image_cause(self, finding: Finding, region: Region, value: object) -> Cause | None:
         if not finding.field.endswith(".image"):

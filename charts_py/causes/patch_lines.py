@@ -5,22 +5,20 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+from charts_py.causes.findings import setting_cause
 from charts_py.contract.accessors import value_at, value_at_field
-from charts_py.contract.finding import Cause, Finding, cause_at
+from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.settings.additions import PATCHES, patch_keys
 from charts_py.fleet.check import FleetSource
-from charts_py.fleet.merge import setting_path
-from charts_py.fleet.problem import format_path
 from charts_py.inputs.positions import KeyPath
 from charts_py.resources.patch import MERGE_KEYS
 
 
 def patch_cause(file: FleetSource, region: Region, key: str, steps: KeyPath) -> Cause:
     """Return the location of the value at `steps` in the patch with this key."""
-    path = setting_path(file.root, region.position, (PATCHES, key, *steps))
-    return cause_at(file.source.file, file.root.mark_of(path), format_path(path))
+    return setting_cause(file, region, (PATCHES, key, *steps))
 
 
 def with_patch_cause(
