@@ -90,7 +90,37 @@ CERTIFICATE = manifest("Certificate.cert-manager.io", "api", "spec: {secretName:
 MERGED = manifest(
     "ExternalSecret.external-secrets.io", "more", "spec: {target: {name: api, creationPolicy: Merge}}"
 )
+
+
+def knative(pod):
+    spec = {"containers": [{"image": "web:1.0"}], **yaml.safe_load(pod)}
+    return manifest("Service.serving.knative.dev", "hello", {"spec": {"template": {"spec": spec}}})
+
+
+KNATIVE_READER = knative("volumes: [{name: a, secret: {secretName: api}}]")
 CASES = {
+    **{
+        f"unknown-kind-names-missing-{name}": (
+            [knative("{}")],
+            [knative(pod)],
+            "warning finding-introduced Service",
+        )
+        for name, pod in {
+            "config-map": "volumes: [{name: a, configMap: {name: b}}]",
+            "claim": "volumes: [{name: a, persistentVolumeClaim: {claimName: b}}]",
+            "account": "serviceAccountName: b",
+        }.items()
+    },
+    "unknown-kind-loses-its-secret": (
+        [KNATIVE_READER, SECRET],
+        [KNATIVE_READER],
+        "warning reference-broken ExternalSecret",
+    ),
+    "unknown-kind-gets-no-other-pod-rule": (
+        [knative("{}")],
+        [knative("containers: [volumeMounts: [{name: injected, mountPath: /a}]]")],
+        None,
+    ),
     "removed-secret": ([READER, SECRET], [READER], "danger reference-broken ExternalSecret"),
     "removed-with-its-reference": ([READER, SECRET], [web()], None),
     "secret-never-in-git": ([READER], [web(READS_SECRET, 3)], None),

@@ -17,6 +17,7 @@ from charts_py.review.breakage.culprits import CulpritFinder
 from charts_py.review.breakage.findings import Fault, ValidatedChange, crds_by_kind, named_references
 from charts_py.review.breakage.substitutions import depends_on_substitution, has_substitution
 from charts_py.review.model import ObjectReview
+from charts_py.validation.checks.pods import embedded_pod_template
 from charts_py.validation.checks.refusals import (
     REFUSAL_RULES,
     has_no_candidates,
@@ -222,9 +223,11 @@ class _Rater:
         if fault.finding.object == culprit.object and self._may_be_unread(fault):
             return "a source that was not rendered may provide it"
 
-        spec = mapping(self._change.after.by_id[fault.finding.object], "spec")
-        if spec.get("suspend") is True:
+        manifest = self._change.after.by_id[fault.finding.object]
+        if mapping(manifest, "spec").get("suspend") is True:
             return "that workload is suspended"
+        if embedded_pod_template(fault.finding.object, manifest):
+            return f"the controller of the {fault.finding.object.kind} may provide it"
 
         producer = self._culprits.old_producers.get(fault.target) if fault.target else None
         if producer is not None and producer.outlives_creator:

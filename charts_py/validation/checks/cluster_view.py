@@ -18,12 +18,14 @@ from charts_py.contract.workload_kinds import WORKLOAD_KINDS
 from charts_py.validation.checks.built_in_objects import BUILT_IN_NAMESPACES, exists_in_every_cluster
 from charts_py.validation.checks.label_index import LabelIndex
 from charts_py.validation.checks.memo import Memo
-from charts_py.validation.checks.pods import Container, PodTemplate, pod_template
+from charts_py.validation.checks.pods import Container, PodTemplate, embedded_pod_template, pod_template
 from charts_py.validation.checks.rule import suggest, violation
 from charts_py.validation.checks.secret_producers import SecretName, secret_keys, secret_producers
 
 POD: Final = "PodSpec"
 """A pseudo-kind for `ClusterView.fields` that matches the pod spec of every workload."""
+REFERRING_POD: Final = "ReferringPodSpec"
+"""Like POD, for `ClusterView.referring_pods`."""
 
 POD_NAME_LABEL: Final = "statefulset.kubernetes.io/pod-name"
 
@@ -89,6 +91,17 @@ class ClusterView:
             if pod is not None:
                 yield pod
 
+    @cached_property
+    def referring_pods(self) -> Sequence[PodTemplate]:
+        """The templates whose ConfigMaps, Secrets, PVCs and ServiceAccounts are checked.
+
+        Synth checks only `pods`, because it must not refuse a kind whose controller it does not know.
+        """
+        if self.in_fleet:
+            return self.pods
+        embedded = (embedded_pod_template(identity, manifest) for identity, manifest in self.objects)
+        return (*self.pods, *filter(None, embedded))
+
     def derived(self, build: Callable[[ClusterView], _Derived]) -> _Derived:
         """Return an index that only some rules need. It is built once for this cluster."""
         if build not in self._derived:
@@ -106,8 +119,8 @@ class ClusterView:
         For the kind POD, `path` is relative to the pod spec.
         """
         for kind in kinds.split():
-            if kind == POD:
-                for pod in self.pods:
+            if kind in (POD, REFERRING_POD):
+                for pod in self.pods if kind == POD else self.referring_pods:
                     for field, value in walk(pod.spec, path, pod.spec_field):
                         yield pod.owner, field, value
             for identity, manifest in self._by_kind.get(kind, ()):

@@ -100,10 +100,23 @@ def format_ports(ports: Iterable[tuple[str, int | None]]) -> str:
 def pod_template(owner: ObjectId, manifest: Manifest) -> PodTemplate | None:
     """Return the pod template of `manifest`, or None if the object creates no pods."""
     kind = WORKLOAD_KINDS.get(qualified_kind(owner))
-    template = {} if kind is None else mapping(manifest, *kind.template)
-    if kind is None or not (spec := mapping(template, "spec")):
+    return None if kind is None else _template_at(kind.template, owner, manifest)
+
+
+def embedded_pod_template(owner: ObjectId, manifest: Manifest) -> PodTemplate | None:
+    """Return the pod template of a kind that is not in `WORKLOAD_KINDS`, such as a Knative Service."""
+    if qualified_kind(owner) in WORKLOAD_KINDS:
         return None
-    field = ".".join(kind.template)
+    pod = _template_at(("spec", "template"), owner, manifest)
+    return pod if pod is not None and pod.containers else None
+
+
+def _template_at(path: tuple[str, ...], owner: ObjectId, manifest: Manifest) -> PodTemplate | None:
+    template = mapping(manifest, *path)
+    spec = mapping(template, "spec")
+    if not spec:
+        return None
+    field = ".".join(path)
     return PodTemplate(
         owner=owner,
         field=field,

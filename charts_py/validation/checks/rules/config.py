@@ -61,7 +61,7 @@ def references(pod: PodTemplate) -> Iterator[ConfigReference]:
 
 
 def _references_to(view: ClusterView, kind: str) -> Iterator[tuple[PodTemplate, ConfigReference]]:
-    for pod in view.pods:
+    for pod in view.referring_pods:
         for ref in view.memo.call(_required_references, pod):
             if ref.kind == kind:
                 yield pod, ref

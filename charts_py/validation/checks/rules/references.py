@@ -10,7 +10,7 @@ from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, string_map, text, texts
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId, object_id
-from charts_py.validation.checks.cluster_view import POD, ClusterView
+from charts_py.validation.checks.cluster_view import POD, REFERRING_POD, ClusterView
 from charts_py.validation.checks.rule import Rule, RuleSeverity, rule, violation
 from charts_py.validation.checks.rules.backup import BACKUPS
 from charts_py.validation.checks.rules.mesh import WORKLOAD_SELECTOR_PATHS
@@ -149,7 +149,7 @@ RULES: Final = (
         "persistent-volume-claim-missing",
         RuleSeverity.REFERENCE,
         "Every PersistentVolumeClaim that a pod mounts exists in its namespace.",
-        (POD, "volumes[].persistentVolumeClaim.claimName", "PersistentVolumeClaim"),
+        (REFERRING_POD, "volumes[].persistentVolumeClaim.claimName", "PersistentVolumeClaim"),
     ),
     _reference_rule(
         "storage-class-missing",

@@ -20,7 +20,7 @@ from charts_py.validation.checks.rules.network import service_selector
 @rule("service-account-missing", RuleSeverity.ERROR)
 def service_account_missing(view: ClusterView) -> Iterator[Finding]:
     """Every pod runs as a ServiceAccount that exists in its namespace."""
-    for pod in view.pods:
+    for pod in view.referring_pods:
         field = f"{pod.spec_field}.serviceAccountName"
         yield from view.check_reference(
             pod.owner, field, "ServiceAccount", pod.namespace, pod.service_account
