@@ -360,6 +360,17 @@ def test_chart_that_names_a_removed_secret_is_rendered_before_the_limit(reposito
     assert "at most 1 sources: blog." in omissions(report)
 
 
+@pytest.mark.parametrize(
+    ("provided", "expected"), [("api", set()), ("other", {"warning finding-introduced Deployment"})]
+)
+def test_new_reference_is_checked_although_sources_exceed_the_limit(
+    repository, tools, monkeypatch, provided, expected
+):
+    monkeypatch.setattr(neighbors, "MAX_RENDERED_SOURCES", 1)
+    repository.write(chart("blog", settings("a")) | chart("secrets", manifest("Secret", provided)))
+    assert risks(compare(repository, [web()], [READER])) == expected
+
+
 REMOTE = {
     "out/remote.yaml": application(
         "", name="remote", chart="web", repoURL="https://charts.example.com", targetRevision="1.0.0"

@@ -41,6 +41,11 @@ class Neighbors:
         """By cluster."""
         self.unread_namespaces: Final[dict[str, set[str]]] = defaultdict(set)
         """By cluster, the namespaces of the needed sources that were not rendered."""
+        self._failed_namespaces: dict[str, set[str]] = defaultdict(set)
+
+    def over_limit_namespaces(self, cluster: str) -> set[str]:
+        """Return the namespaces that are unread only because of `MAX_RENDERED_SOURCES`."""
+        return self.unread_namespaces[cluster] - self._failed_namespaces[cluster]
 
     def load(self, reviews: Iterable[ObjectReview], known_objects: Sequence[PlacedManifest]) -> None:
         relevant = list(filter(needs_validation, reviews))
@@ -146,18 +151,21 @@ class Neighbors:
         self._visited.update(selected)
         for target in selected[room:]:
             self._over_limit.add(target.request.application)
-            self._mark_unread(target)
+            self._mark_unread(target, has_failed=False)
 
         targets = selected[:room]
         self._revision.reader.load(targets)
         for target in targets:
             if self._revision.reader.output(target).error is not None:
                 self._failed.add(target.request.application)
-                self._mark_unread(target)
+                self._mark_unread(target, has_failed=True)
 
         for placed in self._placement.place_untouched(targets):
             self.objects[placed.cluster].append(placed)
 
-    def _mark_unread(self, target: Target) -> None:
+    def _mark_unread(self, target: Target, *, has_failed: bool) -> None:
         cluster = self._cluster_of(target)
-        self.unread_namespaces[cluster] |= self._searches[cluster].namespaces(target)
+        namespaces = self._searches[cluster].namespaces(target)
+        self.unread_namespaces[cluster] |= namespaces
+        if has_failed:
+            self._failed_namespaces[cluster] |= namespaces

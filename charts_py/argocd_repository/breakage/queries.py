@@ -134,6 +134,8 @@ def _providers(review: ObjectReview) -> Iterator[SourceQuery]:
             continue
         if target.namespace:
             yield SourceQuery(namespace=target.namespace)
+            # If the namespace has too many sources to render, the likely providers come first.
+            yield SourceQuery(namespace=target.namespace, words=(target.name,))
         else:
             yield SourceQuery(words=(target.kind, target.name))
 

@@ -22,6 +22,7 @@ def validation_context(
     objects: Sequence[PlacedManifest],
     *,
     unread_namespaces: Collection[str],
+    over_limit_namespaces: Collection[str],
     is_whole_change_known: bool,
 ) -> ValidationContext:
     """`objects` are the known objects of the cluster after the change."""
@@ -48,6 +49,7 @@ def validation_context(
         schema_version=schema_version(settings.kubernetes_of(cluster)),
         is_accepted=is_accepted,
         unread_namespaces=unread_namespaces,
+        over_limit_namespaces=over_limit_namespaces,
         encrypted_namespaces=encrypted_namespaces,
         was_in_use=cache(partial(_has_value, placement.revisions[0])),
         unsynced=unsynced,

@@ -115,6 +115,7 @@ class ObjectComparison:
             cluster,
             objects,
             unread_namespaces=unread_namespaces,
+            over_limit_namespaces=self.neighbors.over_limit_namespaces(cluster),
             is_whole_change_known=is_whole_change_known,
         )
         return RegionObjects.of(

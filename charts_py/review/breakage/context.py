@@ -24,6 +24,8 @@ class ValidationContext:
     """Returns whether the user has waived or ignored a finding."""
     unread_namespaces: Collection[str] = ()
     """The namespaces that may have further objects, from sources that were not rendered."""
+    over_limit_namespaces: Collection[str] = ()
+    """The unread namespaces whose sources were omitted only to save time."""
     encrypted_namespaces: Collection[str] = ()
     """The namespaces that may have further Secrets, from files that were not decrypted."""
     was_in_use: Callable[[str], bool] = lambda name: False

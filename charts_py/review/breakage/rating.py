@@ -41,6 +41,7 @@ _OFTEN_OUTSIDE_GIT: Final = (
     "custom-resource-undefined",
 )
 """These references usually lead to the cluster's own components, so they count only once they break."""
+_UNREAD_DOUBT: Final = "a source that was not rendered may provide it"
 _MAX_RISKS_PER_OBJECT: Final = 5
 
 
@@ -221,7 +222,7 @@ class _Rater:
         if not self._context.is_whole_change_known:
             return "a part of this change was not evaluated"
         if fault.finding.object == culprit.object and self._may_be_unread(fault):
-            return "a source that was not rendered may provide it"
+            return _UNREAD_DOUBT
 
         manifest = self._change.after.by_id[fault.finding.object]
         if mapping(manifest, "spec").get("suspend") is True:
@@ -275,10 +276,15 @@ class _Rater:
             return None  # Other objects already rely on it, so it is managed outside Git.
         if target is not None and not target.namespace and self._context.was_in_use(target.name):
             return None
-        if self._may_be_unread(fault) or self._possible_creator(fault, culprit):
+        if self._possible_creator(fault, culprit):
             return None
 
         risk = finding_risk(RiskRule.FINDING_INTRODUCED, finding, culprit.object)
+        if self._may_be_unread(fault):
+            # A limit on our own work must not hide a finding.
+            if (target or finding.object).namespace not in self._context.over_limit_namespaces:
+                return None
+            risk = replace(risk, problem=f"{risk.problem}, but {_UNREAD_DOUBT}")
         if target is None:
             return risk
         suggestion = self._change.after.suggestion(target)
