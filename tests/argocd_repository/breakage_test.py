@@ -371,6 +371,14 @@ def test_new_reference_is_checked_although_sources_exceed_the_limit(
     assert risks(compare(repository, [web()], [READER])) == expected
 
 
+@pytest.mark.parametrize(
+    ("key", "expected"), [("database", {"warning finding-introduced Deployment"}), ("targetNamespace", set())]
+)
+def test_new_namespace_counts_as_existing_only_if_git_named_it_as_a_namespace(repository, key, expected):
+    config = manifest("ConfigMap", "settings", {"data": {key: "blog"}})
+    assert risks(compare(repository, [config], [config, web(namespace="blog")])) == expected
+
+
 REMOTE = {
     "out/remote.yaml": application(
         "", name="remote", chart="web", repoURL="https://charts.example.com", targetRevision="1.0.0"

@@ -11,6 +11,7 @@ from charts_py.argocd_repository.settings import schema_version
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.finding import Finding
+from charts_py.contract.manifest import ObjectId
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.resources.argocd.applications import CREATE_NAMESPACE
 from charts_py.review.breakage.context import ValidationContext
@@ -51,14 +52,17 @@ def validation_context(
         unread_namespaces=unread_namespaces,
         over_limit_namespaces=over_limit_namespaces,
         encrypted_namespaces=encrypted_namespaces,
-        was_in_use=cache(partial(_has_value, placement.revisions[0])),
+        was_in_use=cache(partial(_is_named, placement.revisions[0])),
         unsynced=unsynced,
         is_whole_change_known=is_whole_change_known,
     )
 
 
-def _has_value(revision: RepositoryRevision, value: str) -> bool:
-    pattern = re.compile(rb""": ["']?%b["']?\r?$""" % re.escape(value.encode(errors="replace")), re.MULTILINE)
+def _is_named(revision: RepositoryRevision, target: ObjectId) -> bool:
+    # A namespace often shares its name with a database or an image, so only a key such as `namespace` counts.
+    key = rb"""amespace\w*["']?""" if target.kind == "Namespace" else b""
+    name = re.escape(target.name.encode(errors="replace"))
+    pattern = re.compile(rb"""%b: ["']?%b["']?\r?$""" % (key, name), re.MULTILINE)
     deployed = (revision.claimed | revision.loose_paths()) & revision.paths
     return any(pattern.search(revision.contents.content(path)) for path in deployed)
 

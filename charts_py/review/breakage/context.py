@@ -28,8 +28,8 @@ class ValidationContext:
     """The unread namespaces whose sources were omitted only to save time."""
     encrypted_namespaces: Collection[str] = ()
     """The namespaces that may have further Secrets, from files that were not decrypted."""
-    was_in_use: Callable[[str], bool] = lambda name: False
-    """Returns whether a deployed file already had a name as a value before the change."""
+    was_in_use: Callable[[ObjectId], bool] = lambda target: False
+    """Returns whether a deployed file already had the name of an object as a value before the change."""
     unsynced: Collection[ObjectId] = ()
     """The objects that are only assumed to be deployed."""
     is_whole_change_known: bool = True

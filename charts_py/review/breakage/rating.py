@@ -274,7 +274,7 @@ class _Rater:
             return None
         if target is not None and target in self._missing_before:
             return None  # Other objects already rely on it, so it is managed outside Git.
-        if target is not None and not target.namespace and self._context.was_in_use(target.name):
+        if target is not None and not target.namespace and self._context.was_in_use(target):
             return None
         if self._possible_creator(fault, culprit):
             return None
