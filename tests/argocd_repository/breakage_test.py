@@ -379,6 +379,19 @@ def test_new_namespace_counts_as_existing_only_if_git_named_it_as_a_namespace(re
     assert risks(compare(repository, [config], [config, web(namespace="blog")])) == expected
 
 
+@pytest.mark.parametrize("account", ["robot", "other"])
+def test_subject_is_reported_despite_an_unread_source_if_git_defines_it_elsewhere(repository, account):
+    fields = {
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "view"},
+        "subjects": [{"kind": "ServiceAccount", "name": "robot", "namespace": "shop"}],
+    }
+    binding = manifest("RoleBinding.rbac.authorization.k8s.io", "robot", fields)
+    defined = manifest("ServiceAccount", account, namespace="default")
+    repository.write(REMOTE)
+    report = compare(repository, [defined], [defined, binding])
+    assert ("if you mean ServiceAccount default/robot" in json.dumps(report)) is (account == "robot")
+
+
 REMOTE = {
     "out/remote.yaml": application(
         "", name="remote", chart="web", repoURL="https://charts.example.com", targetRevision="1.0.0"

@@ -24,6 +24,7 @@ from charts_py.validation.checks.refusals import (
     is_about_port_number,
     is_refusal,
 )
+from charts_py.validation.checks.rules.rbac import role_subject_missing
 from charts_py.validation.checks.rules.workloads import REQUIRED_AFFINITY, affinity_selects_nothing
 from charts_py.validation.schemas.check import RULE, RULE_MISSING
 
@@ -272,6 +273,9 @@ class _Rater:
         target = fault.target
         if finding.rule in _OFTEN_OUTSIDE_GIT or has_no_candidates(finding):
             return None
+        if namesake := self._account_elsewhere(fault):
+            risk = finding_risk(RiskRule.FINDING_INTRODUCED, finding, culprit.object)
+            return replace(risk, fix=f"correct the subject's namespace if you mean {namesake}")
         if target is not None and target in self._missing_before:
             return None  # Other objects already rely on it, so it is managed outside Git.
         if target is not None and not target.namespace and self._context.was_in_use(target):
@@ -290,6 +294,13 @@ class _Rater:
         suggestion = self._change.after.suggestion(target)
         fix = f"make sure that it exists in the cluster, or correct the name{suggestion}"
         return replace(risk, fix=fix)
+
+    def _account_elsewhere(self, fault: Fault) -> ObjectId | None:
+        """Return a ServiceAccount with the name of a missing subject. Bindings are often copied unchanged."""
+        if fault.finding.rule != role_subject_missing.id or fault.target is None:
+            return None
+        accounts = (identity for identity, _ in self._change.after.of_kinds("ServiceAccount"))
+        return min((account for account in accounts if account.name == fault.target.name), default=None)
 
 
 def _count_values(manifest: Manifest | None, fault: Fault) -> int:
