@@ -392,6 +392,25 @@ def test_subject_is_reported_despite_an_unread_source_if_git_defines_it_elsewher
     assert ("if you mean ServiceAccount default/robot" in json.dumps(report)) is (account == "robot")
 
 
+@pytest.mark.parametrize(
+    ("namespace", "server", "is_reported"),
+    [
+        ("argocd", "https://kubernetes.default.svc", False),
+        ("argocd", "in-cluster", True),
+        ("shop", "https://kubernetes.default.svc", True),
+    ],
+)
+def test_new_application_that_argo_cd_is_unlikely_to_sync_is_a_warning(
+    repository, namespace, server, is_reported
+):
+    blog = application("out/blog", name="blog")
+    blog["metadata"]["namespace"] = namespace
+    blog["spec"]["destination"] = {"server": server, "namespace": "default"}
+    before = {"out/app.yaml": application(), "out/shop/web.yaml": web()}
+    report = repository.diff(before, {"out/blog.yaml": blog, "out/blog/a.yaml": settings("a")})
+    assert list(risks(report)) == ["warning finding-introduced Application"] * is_reported
+
+
 REMOTE = {
     "out/remote.yaml": application(
         "", name="remote", chart="web", repoURL="https://charts.example.com", targetRevision="1.0.0"

@@ -14,7 +14,8 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.review.breakage.rating import finding_risk, most_severe
-from charts_py.review.model import APPLICATIONS, PROJECT, Effect, ObjectReview
+from charts_py.review.breakage.substitutions import has_substitution
+from charts_py.review.model import APPLICATION, APPLICATIONS, PROJECT, Effect, ObjectReview
 from charts_py.validation.checks.refusals import REFUSAL_RULES
 from charts_py.validation.checks.rules.argocd import destination_not_allowed, project_missing
 
@@ -46,6 +47,10 @@ def project_risks(
     for key, review in changed.items():
         if review.is_a(PROJECT) and review.new is None:
             risks.setdefault(key, []).extend(_deleted_project_risks(placement, review))
+        if review.is_a(*APPLICATIONS) and review.new is not None:
+            risks.setdefault(key, []).extend(_namespace_risks(placement, review))
+        if review.is_a(APPLICATION):
+            risks.setdefault(key, []).extend(_server_risks(placement, review))
     return {key: most_severe(all_risks) for key, all_risks in risks.items()}
 
 
@@ -116,6 +121,48 @@ def _culprit(result: ApplicationFinding, changed: Mapping[_Key, ObjectReview]) -
         if finding.rule == destination_not_allowed.id and review.object.namespace == finding.rejected[-1]:
             return review
     return own_objects[0] if own_objects else None
+
+
+def _namespace_risks(placement: ClusterPlacement, review: ObjectReview) -> Iterator[Finding]:
+    """Warn about the first Application in a namespace. By default, Argo CD watches only its own."""
+    before, after = placement.revisions
+    namespace = review.object.namespace
+    if review.old is not None or not namespace:
+        return
+
+    projects = [each for each in after.definitions if each.identity.kind == "AppProject"]
+    known = set()
+    project = text(review.new, "spec", "project") or text(review.new, "spec", "template", "spec", "project")
+    for definition in (*before.definitions, *projects):
+        identity = definition.identity
+        if identity.namespace and placement.instance_of_definition(definition) == review.cluster:
+            if identity.kind == "AppProject" and identity.name == project:
+                return  # `check_applications` compares the namespace with its sourceNamespaces.
+            known.add(identity.namespace)
+
+    if known and namespace not in known:
+        yield Finding(
+            RiskRule.FINDING_INTRODUCED,
+            f"Argo CD ignores it unless it is configured to watch the namespace {namespace}, which had no "
+            "Applications",
+            f"set metadata.namespace to the namespace of Argo CD ({' or '.join(sorted(known))})",
+        )
+
+
+def _server_risks(placement: ClusterPlacement, review: ObjectReview) -> Iterator[Finding]:
+    """Warn about a new server that is not a URL. A cluster Secret outside Git could still register it."""
+    path = "spec", "destination", "server"
+    server = text(review.new, *path)
+    if not server or "://" in server or has_substitution(server):
+        return
+    if all(
+        text(application.manifest, *path) != server for application in placement.revisions[0].applications
+    ):
+        yield Finding(
+            RiskRule.FINDING_INTRODUCED,
+            f"spec.destination.server: {server!r} is not a URL, so Argo CD is unlikely to find the cluster",
+            "use the URL of the API server, or put the cluster's name in spec.destination.name",
+        )
 
 
 def _deleted_project_risks(placement: ClusterPlacement, review: ObjectReview) -> Iterator[Finding]:
