@@ -372,7 +372,8 @@ def test_new_reference_is_checked_although_sources_exceed_the_limit(
 
 
 @pytest.mark.parametrize(
-    ("key", "expected"), [("database", {"warning finding-introduced Deployment"}), ("targetNamespace", set())]
+    ("key", "expected"),
+    [("database", {"warning finding-introduced Deployment"}), ("targetNamespace", set()), ("name", set())],
 )
 def test_new_namespace_counts_as_existing_only_if_git_named_it_as_a_namespace(repository, key, expected):
     config = manifest("ConfigMap", "settings", {"data": {key: "blog"}})

@@ -59,8 +59,8 @@ def validation_context(
 
 
 def _is_named(revision: RepositoryRevision, target: ObjectId) -> bool:
-    # A namespace often shares its name with a database or an image, so only a key such as `namespace` counts.
-    key = rb"""amespace\w*["']?""" if target.kind == "Namespace" else b""
+    # A namespace often shares its name with a database or an image, so only some keys count.
+    key = rb"""(?:amespace\w*|\bname)["']?""" if target.kind == "Namespace" else b""
     name = re.escape(target.name.encode(errors="replace"))
     pattern = re.compile(rb"""%b: ["']?%b["']?\r?$""" % (key, name), re.MULTILINE)
     deployed = (revision.claimed | revision.loose_paths()) & revision.paths
