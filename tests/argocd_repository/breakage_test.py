@@ -518,3 +518,12 @@ def test_cluster_without_schemas_for_its_version_gets_a_note(repository, server,
 def test_changed_kind_without_a_schema_gets_a_note(repository, crds, expected):
     report = compare(repository, [web(), *crds], [web(), *crds, WIDGET, SECRET])
     assert [note.rpartition(" ")[2] for note in report["notes"] if "no CRD" in note] == expected
+
+
+def test_invalid_field_is_reported_with_its_own_fix(repository):
+    invalid = web()
+    invalid["spec"]["minReadySeconds"] = -1
+    (verdict,) = compare(repository, [web()], [invalid])["verdicts"]
+    (risk,) = verdict["risks"]
+    assert risk["consequence"] == "spec.minReadySeconds: -1 is out of range (field-invalid)"
+    assert risk["fix"] == "use at least 0"

@@ -26,6 +26,7 @@ from charts_py.validation.fields.formats import (
 from charts_py.validation.fields.table import (
     Fields,
     Invalid,
+    Refusal,
     Section,
     conflict,
     not_empty,
@@ -43,7 +44,7 @@ SECURITY_CONTEXT: Final = Fields(
 )
 """The fields that pods and containers share."""
 
-_HEADER_NAME: Final = text_format("header name", "Use letters, digits and `-`", matching("[-A-Za-z0-9]+"))
+_HEADER_NAME: Final = text_format("header name", "use letters, digits and `-`", matching("[-A-Za-z0-9]+"))
 _HANDLER: Final = Fields(
     exec=Fields(required("command")),
     httpGet=Fields(port=port_or_name, httpHeaders=Fields(name=_HEADER_NAME)),
@@ -64,7 +65,7 @@ _RESTARTING_PROBE: Final = _PROBE.extended(
 
 _POD_FIELD: Final = text_format(
     "field of the downward API",
-    "Use a field such as metadata.name, spec.nodeName or status.podIP",
+    "use a field such as metadata.name, spec.nodeName or status.podIP",
     matching(
         r"metadata\.(name|namespace|uid|(labels|annotations)\['.+'\])"
         r"|spec\.(nodeName|host|serviceAccountName)|status\.(host|pod)IPs?",
@@ -73,7 +74,7 @@ _POD_FIELD: Final = text_format(
 )
 _RESOURCE_FIELD: Final = text_format(
     "resource",
-    "Use a resource such as limits.memory",
+    "use a resource such as limits.memory",
     matching(r"(limits|requests)\.(cpu|memory|ephemeral-storage|hugepages-.+)"),
 )
 _KEY_REFERENCE: Final = Fields(required("name"), name=or_empty(NAME), key=DATA_KEY)
@@ -85,9 +86,9 @@ _VALUE_SOURCE: Final = Fields(
 )
 
 
-def _name_prefix(value: object) -> str:
+def _name_prefix(value: object) -> Refusal | None:
     """The API server checks the name in `envFrom` as a prefix, which may end with a hyphen."""
-    return "" if not value or str(value).endswith("-") else NAME(value)
+    return None if not value or str(value).endswith("-") else NAME(value)
 
 
 _ENV_SOURCE: Final = Fields(required("name"), name=_name_prefix)
@@ -96,7 +97,7 @@ _ENV_SOURCE: Final = Fields(required("name"), name=_name_prefix)
 def _readiness_has_no_grace_period(probe: Section) -> Iterator[Invalid]:
     if probe.get("terminationGracePeriodSeconds") is not None:
         yield Invalid(
-            "terminationGracePeriodSeconds", "a readiness probe stops no container. Remove the field."
+            "terminationGracePeriodSeconds", "a readiness probe stops no container", "remove the field"
         )
 
 
@@ -104,8 +105,8 @@ def _sys_admin_can_escalate(context: Section) -> Iterator[Invalid]:
     if context.get("allowPrivilegeEscalation") is False and "CAP_SYS_ADMIN" in texts(
         context, "capabilities", "add"
     ):
-        message = "CAP_SYS_ADMIN conflicts with allowPrivilegeEscalation: false. Remove one of them."
-        yield Invalid("allowPrivilegeEscalation", message)
+        problem = "CAP_SYS_ADMIN conflicts with allowPrivilegeEscalation: false"
+        yield Invalid("allowPrivilegeEscalation", problem, "remove one of them")
 
 
 def _propagation_is_privileged(container: Section) -> Iterator[Invalid]:
@@ -113,8 +114,8 @@ def _propagation_is_privileged(container: Section) -> Iterator[Invalid]:
         if mount.get("mountPropagation") == "Bidirectional" and not value_at(
             container, "securityContext", "privileged"
         ):
-            message = "Bidirectional needs a privileged container. Use HostToContainer, or set privileged."
-            yield Invalid(f"{field}.mountPropagation", message)
+            problem = "Bidirectional needs a privileged container"
+            yield Invalid(f"{field}.mountPropagation", problem, "use HostToContainer, or set privileged")
 
 
 def _extended_resources_have_limits(resources: Section) -> Iterator[Invalid]:
@@ -122,7 +123,7 @@ def _extended_resources_have_limits(resources: Section) -> Iterator[Invalid]:
         if name.startswith("hugepages-") or ("/" in name and "kubernetes.io/" not in name):
             limit = value_at(resources, "limits", name)
             if limit is None or is_smaller(request, limit):
-                yield Invalid("limits", f"{name} cannot be overcommitted. Set its limit to its request.")
+                yield Invalid("limits", f"{name} cannot be overcommitted", "set its limit to its request")
 
 
 CONTAINER: Final = Fields(

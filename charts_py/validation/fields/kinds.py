@@ -26,17 +26,17 @@ _SECRET_KEYS: Final = {
 def _secret_has_keys_of_type(secret: Section) -> Iterator[Invalid]:
     for key in _SECRET_KEYS.get(text(secret, "type"), ()):
         if key not in mapping(secret, "data") and key not in mapping(secret, "stringData"):
-            yield Invalid("type", f"this type of Secret needs the key {key}. Add the key.")
+            yield Invalid("type", f"this type of Secret needs the key {key}", "add the key")
 
 
 def _data_fits(config_map: Section) -> Iterator[Invalid]:
     if sum(map(len, string_map(config_map, "data").values())) > _MAX_DATA_BYTES:
-        yield Invalid("data", "the data exceeds 1 MiB. Split the ConfigMap.")
+        yield Invalid("data", "the data exceeds 1 MiB", "split the ConfigMap")
 
 
 def _name_of_up_to(length: int) -> ValueCheck:
     return text_format(
-        "name for this kind", f"Use up to {length} characters", lambda name: len(name) <= length
+        "name for this kind", f"use up to {length} characters", lambda name: len(name) <= length
     )
 
 

@@ -28,6 +28,7 @@ from charts_py.validation.fields.shared import SELECTOR
 from charts_py.validation.fields.table import (
     Fields,
     Invalid,
+    Refusal,
     Section,
     conflict,
     is_set,
@@ -43,20 +44,22 @@ from charts_py.validation.fields.table import (
 def _ports_match_type(spec: Section) -> Iterator[Invalid]:
     kind = text(spec, "type") or "ClusterIP"
     if not spec.get("ports") and kind != "ExternalName" and spec.get("clusterIP") != "None":
-        yield Invalid("ports", "a Service with a cluster IP needs a port. Add one, or set clusterIP: None.")
+        yield Invalid("ports", "a Service with a cluster IP needs a port", "add one, or set clusterIP: None")
     if kind != "ClusterIP":
         return
 
-    message = "a ClusterIP Service cannot have it. Remove it, or use the type NodePort or LoadBalancer."
+    refusal = Refusal(
+        "a ClusterIP Service cannot have it", "remove it, or use the type NodePort or LoadBalancer"
+    )
     for field, port in entries(spec, "ports[]"):
         if port.get("nodePort"):
-            yield Invalid(f"{field}.nodePort", message)
+            yield Invalid(f"{field}.nodePort", *refusal)
     if spec.get("externalTrafficPolicy") and not spec.get("externalIPs"):
-        yield Invalid("externalTrafficPolicy", message)
+        yield Invalid("externalTrafficPolicy", *refusal)
 
 
-def _cluster_ip(value: object) -> str:
-    return "" if value in ("", "None") else IP(value)
+def _cluster_ip(value: object) -> Refusal | None:
+    return None if value in ("", "None") else IP(value)
 
 
 SERVICE_SPEC: Final = Fields(
@@ -87,17 +90,17 @@ SERVICE_SPEC: Final = Fields(
 
 def _ingress_has_backend(spec: Section) -> Iterator[Invalid]:
     if not spec.get("rules") and not is_set(spec, "defaultBackend"):
-        yield Invalid("rules", "an Ingress needs rules or a defaultBackend. Add one of them.")
+        yield Invalid("rules", "an Ingress needs rules or a defaultBackend", "add one of them")
 
 
 def _host_is_not_an_ip(rule: Section) -> Iterator[Invalid]:
     if is_ip(text(rule, "host")):
-        yield Invalid("host", "it must not be an IP address. Use a DNS name, or remove the field.")
+        yield Invalid("host", "it must not be an IP address", "use a DNS name, or remove the field")
 
 
 _HOST: Final = text_format(
     "host",
-    "Use a lower-case DNS name without a scheme or port, which may start with `*.`",
+    "use a lower-case DNS name without a scheme or port, which may start with `*.`",
     lambda host: is_dns_name(host.removeprefix("*.")),
 )
 _BACKEND: Final = Fields(
@@ -120,20 +123,20 @@ INGRESS_SPEC: Final = Fields(
 def _peer_has_one_form(peer: Section) -> Iterator[Invalid]:
     has_selector = is_set(peer, "podSelector") or is_set(peer, "namespaceSelector")
     if has_selector == is_set(peer, "ipBlock"):
-        yield Invalid("", "a peer needs either selectors or an ipBlock. Write one list entry for each.")
+        yield Invalid("", "a peer needs either selectors or an ipBlock", "write one list entry for each")
 
 
 def _exceptions_are_inside(block: Section) -> Iterator[Invalid]:
     outer = parse_network(text(block, "cidr"))
     for inner in map(parse_network, texts(block, "except")):
         if outer and inner and (inner.network_address not in outer or inner.prefixlen <= outer.prefixlen):
-            yield Invalid("except", f"{inner} is not a smaller part of {outer}. Remove it.")
+            yield Invalid("except", f"{inner} is not a smaller part of {outer}", "remove it")
 
 
 def _range_has_start(entry: Section) -> Iterator[Invalid]:
     start, end = number(entry, "port"), number(entry, "endPort")
     if end is not None and (start is None or end < start):
-        yield Invalid("endPort", "it needs a numeric port that is not larger. Correct the range.")
+        yield Invalid("endPort", "it needs a numeric port that is not larger", "correct the range")
 
 
 _PEER: Final = Fields(

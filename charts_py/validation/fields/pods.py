@@ -27,6 +27,7 @@ from charts_py.validation.fields.shared import CLAIM_SPEC, LABEL_REQUIREMENT, RE
 from charts_py.validation.fields.table import (
     Fields,
     Invalid,
+    Refusal,
     Section,
     conflict,
     not_empty,
@@ -48,7 +49,7 @@ _VOLUME: Final = Fields(
     ephemeral=Fields(required("volumeClaimTemplate"), volumeClaimTemplate=Fields(spec=CLAIM_SPEC)),
     hostPath=Fields(
         path=text_format(
-            "path", "Use a path without `..`", lambda path: path and ".." not in path.split("/")
+            "path", "use a path without `..`", lambda path: path and ".." not in path.split("/")
         ),
         type=or_empty(one_of(*_HOST_PATH_TYPES.split())),
     ),
@@ -107,9 +108,9 @@ def _host_ports_are_usable(spec: Section) -> Iterator[Invalid]:
             continue
         address = text(port, "hostIP"), host_port, text(port, "protocol") or "TCP"
         if spec.get("hostNetwork") and host_port != port.get("containerPort"):
-            yield Invalid(f"{field}.hostPort", "with hostNetwork, it must equal containerPort. Remove it.")
+            yield Invalid(f"{field}.hostPort", "with hostNetwork, it must equal containerPort", "remove it")
         elif address in taken:
-            yield Invalid(f"{field}.hostPort", f"the pod already uses {host_port}. Use another port.")
+            yield Invalid(f"{field}.hostPort", f"the pod already uses {host_port}", "use another port")
         taken.add(address)
 
 
@@ -118,10 +119,12 @@ def _sleep_fits_grace_period(spec: Section) -> Iterator[Invalid]:
     for index, container in enumerate(mappings(spec, "containers")):
         seconds = number(container, "lifecycle", "preStop", "sleep", "seconds")
         if seconds and seconds > grace:
-            message = (
-                f"{seconds} exceeds the grace period of {grace} seconds. Raise terminationGracePeriodSeconds."
+            problem = f"{seconds} exceeds the grace period of {grace} seconds"
+            yield Invalid(
+                f"containers[{index}].lifecycle.preStop.sleep.seconds",
+                problem,
+                "raise terminationGracePeriodSeconds",
             )
-            yield Invalid(f"containers[{index}].lifecycle.preStop.sleep.seconds", message)
 
 
 POD_SPEC: Final = Fields(
@@ -134,7 +137,9 @@ POD_SPEC: Final = Fields(
     _sleep_fits_grace_period,
     containers=CONTAINER,
     initContainers=INIT_CONTAINER,
-    ephemeralContainers=lambda entry: "a manifest cannot add it. Use kubectl debug." if entry else "",
+    ephemeralContainers=lambda entry: (
+        Refusal("a manifest cannot add it", "use kubectl debug") if entry else None
+    ),
     volumes=_VOLUME,
     affinity=Fields(nodeAffinity=_NODE_AFFINITY, podAffinity=_POD_AFFINITY, podAntiAffinity=_POD_AFFINITY),
     tolerations=_TOLERATION,

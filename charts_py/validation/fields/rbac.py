@@ -9,6 +9,7 @@ from charts_py.validation.fields.formats import NAME, PATH_SEGMENT, one_of, or_e
 from charts_py.validation.fields.table import (
     Fields,
     Invalid,
+    Refusal,
     Section,
     not_empty,
     only_if,
@@ -25,18 +26,20 @@ def _names_resources_or_urls(rule: Section) -> Iterator[Invalid]:
     if not rule.get("nonResourceURLs"):
         yield from _names_resources(rule)
     elif rule.get("apiGroups") or rule.get("resources") or rule.get("resourceNames"):
-        yield Invalid("nonResourceURLs", "a rule cannot have both resources and URLs. Split the rule.")
+        yield Invalid("nonResourceURLs", "a rule cannot have both resources and URLs", "split the rule")
 
 
 def _account_name_is_valid(subject: Section) -> Iterator[Invalid]:
-    if subject.get("kind") == "ServiceAccount" and (message := or_empty(NAME)(subject.get("name"))):
-        yield Invalid("name", message)
+    if subject.get("kind") == "ServiceAccount" and (refusal := or_empty(NAME)(subject.get("name"))):
+        yield Invalid("name", *refusal)
 
 
 _RULE: Final = Fields(not_empty("verbs"), _names_resources_or_urls)
 CLUSTER_ROLE: Final = Fields(rules=_RULE)
 ROLE: Final = Fields(
-    rules=_RULE.extended(nonResourceURLs=or_empty(lambda _: "a Role cannot grant URLs. Use a ClusterRole."))
+    rules=_RULE.extended(
+        nonResourceURLs=or_empty(lambda _: Refusal("a Role cannot grant URLs", "use a ClusterRole"))
+    )
 )
 
 _API_GROUP: Final = or_empty(one_of(GROUP))

@@ -11,6 +11,7 @@ from charts_py.validation.fields.formats import LABEL_KEY, LABEL_VALUE, NAME, or
 from charts_py.validation.fields.table import (
     Fields,
     Invalid,
+    Refusal,
     Section,
     not_empty,
     only_if,
@@ -22,19 +23,19 @@ from charts_py.validation.fields.table import (
 def _annotations_fit(metadata: Section) -> Iterator[Invalid]:
     annotations = string_map(metadata, "annotations")
     if sum(map(len, (*annotations, *annotations.values()))) > MAX_ANNOTATION_BYTES:
-        yield Invalid("annotations", "the annotations exceed 256 KiB. Move the content to a ConfigMap.")
+        yield Invalid("annotations", "the annotations exceed 256 KiB", "move the content to a ConfigMap")
 
 
 METADATA: Final = Fields(_annotations_fit, finalizers=LABEL_KEY)
 
 
-def _built_in_finalizer(name: object) -> str:
+def _built_in_finalizer(name: object) -> Refusal | None:
     if (
         isinstance(name, str)
         and "/" not in name
         and name not in ("kubernetes", "orphan", "foregroundDeletion")
     ):
-        return f"{name!r} is not a valid finalizer for this kind. Use the form DOMAIN/NAME."
+        return Refusal(f"{name!r} is not a valid finalizer for this kind", "use the form DOMAIN/NAME")
     return LABEL_KEY(name)
 
 
@@ -52,7 +53,7 @@ SELECTOR: Final = Fields(matchExpressions=LABEL_REQUIREMENT)
 
 def _single_pod_mode_is_alone(spec: Section) -> Iterator[Invalid]:
     if set(texts(spec, "accessModes")) > {"ReadWriteOncePod"}:
-        yield Invalid("accessModes", "ReadWriteOncePod conflicts with any other mode. Keep only one mode.")
+        yield Invalid("accessModes", "ReadWriteOncePod conflicts with any other mode", "keep only one mode")
 
 
 def _source_has_group(source: Section) -> Iterator[Invalid]:
@@ -61,7 +62,7 @@ def _source_has_group(source: Section) -> Iterator[Invalid]:
         and not source.get("namespace")
         and text(source, "kind") != "PersistentVolumeClaim"
     ):
-        yield Invalid("apiGroup", "a value is required unless the source is a PVC. Set the field.")
+        yield Invalid("apiGroup", "a value is required unless the source is a PVC", "set the field")
 
 
 CLAIM_SPEC: Final = Fields(

@@ -14,11 +14,18 @@ Section = Mapping[str, Any]
 class Invalid(NamedTuple):
     field: str
     """Relative to the section that was checked."""
-    message: str
+    problem: str
+    fix: str
 
 
-ValueCheck = Callable[[Any], str]
-"""Returns the problem with one value, or an empty string."""
+class Refusal(NamedTuple):
+    """Why a value is invalid, wherever it is."""
+
+    problem: str
+    fix: str
+
+
+ValueCheck = Callable[[Any], Refusal | None]
 SectionCheck = Callable[[Section], Iterable[Invalid]]
 
 
@@ -52,11 +59,11 @@ class Fields:
 
 def _collect(check: Fields | ValueCheck, value: Any, field: str, problems: list[Invalid]) -> None:
     if not isinstance(check, Fields):
-        if message := check(value):
-            problems.append(Invalid(field, message))
+        if refusal := check(value):
+            problems.append(Invalid(field, *refusal))
     elif isinstance(value, dict):
         for inner in check.problems(value):
-            problems.append(Invalid(f"{field}.{inner.field}" if inner.field else field, inner.message))
+            problems.append(inner._replace(field=f"{field}.{inner.field}" if inner.field else field))
 
 
 def is_set(section: Section, path: str) -> bool:
@@ -70,7 +77,7 @@ def required(*paths: str) -> SectionCheck:
     def check(section: Section) -> Iterator[Invalid]:
         for path in paths:
             if not is_set(section, path):
-                yield Invalid(path, "a value is required. Set the field.")
+                yield Invalid(path, "a value is required", "set the field")
 
     return check
 
@@ -81,7 +88,7 @@ def not_empty(*names: str) -> SectionCheck:
     def check(section: Section) -> Iterator[Invalid]:
         for name in names:
             if section.get(name) in ("", []):
-                yield Invalid(name, "it must not be empty. Set a value.")
+                yield Invalid(name, "it must not be empty", "set a value")
 
     return check
 
@@ -96,7 +103,7 @@ def only_if(switch: str, values: tuple[str | None, ...], *paths: str) -> Section
             if is_set(section, path):
                 allowed = " or ".join(filter(None, values))
                 yield Invalid(
-                    path, f"it is allowed only if {switch} is {allowed}. Remove it, or set {switch}."
+                    path, f"it is allowed only if {switch} is {allowed}", f"remove it, or set {switch}"
                 )
 
     return check
@@ -106,7 +113,7 @@ def required_if(switch: str, values: tuple[str | None, ...], path: str) -> Secti
     def check(section: Section) -> Iterator[Invalid]:
         value = section.get(switch) or None
         if value in values and not is_set(section, path):
-            yield Invalid(path, f"a value is required if {switch} is {value or 'not set'}. Set the field.")
+            yield Invalid(path, f"a value is required if {switch} is {value or 'not set'}", "set the field")
 
     return check
 
@@ -115,7 +122,7 @@ def conflict(first: str, first_value: object, second: str, second_value: object)
     def check(section: Section) -> Iterator[Invalid]:
         if section.get(first) == first_value and section.get(second) == second_value:
             pair = f"{first}: {_as_yaml(first_value)} conflicts with {second}: {_as_yaml(second_value)}"
-            yield Invalid(second, f"{pair}. Remove one of them.")
+            yield Invalid(second, pair, "remove one of them")
 
     return check
 
@@ -127,8 +134,8 @@ def _as_yaml(value: object) -> str:
 def keys(check_key: ValueCheck) -> SectionCheck:
     def check(section: Section) -> Iterator[Invalid]:
         for key in section:
-            if message := check_key(key):
-                yield Invalid("", f"the key {message}")
+            if refusal := check_key(key):
+                yield Invalid("", f"the key {refusal.problem}", refusal.fix)
 
     return check
 
@@ -136,7 +143,7 @@ def keys(check_key: ValueCheck) -> SectionCheck:
 def values(check_value: ValueCheck) -> SectionCheck:
     def check(section: Section) -> Iterator[Invalid]:
         for key, value in section.items():
-            if message := check_value(value):
-                yield Invalid(key, message)
+            if refusal := check_value(value):
+                yield Invalid(key, *refusal)
 
     return check

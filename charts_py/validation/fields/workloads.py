@@ -43,18 +43,18 @@ _TEMPLATE: Final = Fields(required("spec"), spec=POD_SPEC_WITH_HOSTNAME)
 def _pods_have_no_deadline(spec: Section) -> Iterator[Invalid]:
     field = "template.spec.activeDeadlineSeconds"
     if is_set(spec, field):
-        yield Invalid(field, "only a Pod or a Job can have a deadline. Remove the field.")
+        yield Invalid(field, "only a Pod or a Job can have a deadline", "remove the field")
 
 
 def _deadline_exceeds_ready_time(spec: Section) -> Iterator[Invalid]:
     deadline = integer(spec, "progressDeadlineSeconds", default=_DEFAULT_PROGRESS_SECONDS)
     if deadline <= integer(spec, "minReadySeconds", default=0):
-        yield Invalid("progressDeadlineSeconds", f"{deadline} does not exceed minReadySeconds. Raise it.")
+        yield Invalid("progressDeadlineSeconds", f"{deadline} does not exceed minReadySeconds", "raise it")
 
 
 def _rollout_can_start(update: Section) -> Iterator[Invalid]:
     if update.get("maxSurge") in _ZERO and update.get("maxUnavailable") in _ZERO:
-        yield Invalid("", "maxSurge and maxUnavailable are both 0. Raise one of them.")
+        yield Invalid("", "maxSurge and maxUnavailable are both 0", "raise one of them")
 
 
 def _surges_or_stops_pods(strategy: Section) -> Iterator[Invalid]:
@@ -62,8 +62,8 @@ def _surges_or_stops_pods(strategy: Section) -> Iterator[Invalid]:
     surges = update.get("maxSurge") not in (None, *_ZERO)
     stops_pods = update.get("maxUnavailable") not in _ZERO
     if surges == stops_pods and strategy.get("type") != "OnDelete":
-        message = "exactly one of maxSurge (default 0) and maxUnavailable (default 1) must be 0. Set both."
-        yield Invalid("rollingUpdate", message)
+        problem = "exactly one of maxSurge (default 0) and maxUnavailable (default 1) must be 0"
+        yield Invalid("rollingUpdate", problem, "set both")
 
 
 REPLICA_SET_SPEC: Final = Fields(
@@ -109,7 +109,7 @@ JOB_SPEC: Final = Fields(
     completions=NOT_NEGATIVE,
     parallelism=NOT_NEGATIVE,
     ttlSecondsAfterFinished=NOT_NEGATIVE,
-    managedBy=text_format("controller name", "Use the form DOMAIN/NAME", matching(".+/.+", 63)),
+    managedBy=text_format("controller name", "use the form DOMAIN/NAME", matching(".+/.+", 63)),
     podReplacementPolicy=one_of("Failed", "TerminatingOrFailed"),
     template=_TEMPLATE,
 )
@@ -147,11 +147,11 @@ def _is_cron_field(field: str, allowed: range, names: str) -> bool:
 
 CRON_JOB_SPEC: Final = Fields(
     schedule=text_format(
-        "schedule", "Use five fields such as `0 3 * * 0`, and set a time zone in timeZone", _is_schedule
+        "schedule", "use five fields such as `0 3 * * 0`, and set a time zone in timeZone", _is_schedule
     ),
     # The list of zones differs between computers, so only the form is checked.
     timeZone=text_format(
-        "time zone", "Use a name such as Europe/Berlin", matching(r"(?!Local$)[A-Z][-+\w/]*")
+        "time zone", "use a name such as Europe/Berlin", matching(r"(?!Local$)[A-Z][-+\w/]*")
     ),
     startingDeadlineSeconds=SECONDS,
     successfulJobsHistoryLimit=NOT_NEGATIVE,
@@ -164,13 +164,13 @@ def _source_matches_type(metric: Section) -> Iterator[Invalid]:
     kind = text(metric, "type")
     field = kind[:1].lower() + kind[1:]
     if field in _METRIC_SOURCES and field not in metric:
-        yield Invalid("type", f"the type {kind} needs the field {field}. Correct the type.")
+        yield Invalid("type", f"the type {kind} needs the field {field}", "correct the type")
 
 
 def _exactly_one(first: str, second: str) -> SectionCheck:
     def check(target: Section) -> Iterator[Invalid]:
         if is_set(target, first) == is_set(target, second):
-            yield Invalid("", f"it needs either {first} or {second}. Set exactly one of them.")
+            yield Invalid("", f"it needs either {first} or {second}", "set exactly one of them")
 
     return check
 

@@ -131,8 +131,8 @@ def admission_policy_missing(view: ClusterView) -> Iterator[Finding]:
 def field_invalid(view: ClusterView) -> Iterator[Finding]:
     """No field has a value, a conflict or a repeated list key that the API server refuses."""
     for identity, manifest in view.objects:
-        for field, message in invalid_fields(identity, manifest):
-            yield violation(identity, field, message)
+        for field, problem, fix in invalid_fields(identity, manifest):
+            yield violation(identity, field, problem, fix)
 
 
 @rule("toleration-invalid", RuleSeverity.ERROR, refused=True, per_object=True)
