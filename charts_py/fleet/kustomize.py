@@ -27,6 +27,11 @@ class BuildError(Exception):
 class NotBuiltError(MissingToolError):
     """`novacron diff` lacks something that `novacron synth` may have, such as a remote base."""
 
+    def __init__(self, reason: str, remedy: str) -> None:
+        super().__init__(f"{reason}; {remedy}")
+        self.reason = reason
+        self.remedy = remedy
+
 
 @contextmanager
 def untrusted(*, fetch: bool) -> Iterator[None]:
@@ -74,8 +79,9 @@ def build(kustomization: Path, options: str = "") -> bytes:
         with Repository(root, tree, cache=cache) as repository:
             rendering = repository.render(request)
     except NotRenderedError as error:
-        is_certain = error.is_broken or _review_fetches.get() is None
-        raise (BuildError if is_certain else NotBuiltError)("; ".join(error.clauses())) from error
+        if error.is_broken or _review_fetches.get() is None:
+            raise BuildError("; ".join(error.clauses())) from error
+        raise NotBuiltError(*error.clauses()) from error
 
     if rendering.unread:  # The Secrets would be written, and synced, with empty values.
         raise BuildError("the kustomization needs KSOPS, and NovaCron runs no plugins; remove the generator")

@@ -20,7 +20,9 @@ def outdated_warning(root: Path) -> Finding | None:
     try:
         outcome = run(Request(root=root, check_only=True), Progress())
     except NotBuiltError as error:
-        return _outdated(f"may be out of date, because {error}", "run `novacron synth --check`")
+        return _outdated(
+            f"may be out of date, because {error.reason}", f"{error.remedy}, or run `novacron synth --check`"
+        )
     except UserError:
         return _outdated("may be out of date, because `novacron synth` fails", "run it to see why")
     if outcome.findings:
