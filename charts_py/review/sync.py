@@ -124,7 +124,7 @@ def review_pairs(
             review = _removed(review, pair.old, fate)
             application = None if fate.is_deleted else fate.application
         elif pair.old is not None and pair.changes_owner:
-            review = _handed_over(review, pair.old, fate_of(pair.old, pair.new))
+            review = _handed_over(review, pair.old, latest, fate_of(pair.old, pair.new))
 
         if application is not None and (note := sync_note(review, application)):
             review = replace(review, sync_note=note)
@@ -147,12 +147,19 @@ def _removed(review: ObjectReview, old: ClusterObject, fate: Fate) -> ObjectRevi
     return replace(review, removal=removal, known_risks=risks)
 
 
-def _handed_over(review: ObjectReview, old: ClusterObject, fate: Fate) -> ObjectReview:
+def _handed_over(review: ObjectReview, old: ClusterObject, new: ClusterObject, fate: Fate) -> ObjectReview:
     if fate.keeps_copy:
         return replace(review, new_application=review.application)
     if fate.of(old.manifest).effect is Effect.PRUNED:
-        return replace(review, layers=(old.owner, review.application))
+        return replace(review, layers=_owner_names(old, new))
     return review
+
+
+def _owner_names(old: ClusterObject, new: ClusterObject) -> tuple[str, str]:
+    """Name two Applications, with their namespaces if they have the same name."""
+    if old.owner == new.owner and old.application and new.application:
+        return "/".join(old.application.identity), "/".join(new.application.identity)
+    return old.owner, new.owner
 
 
 _Comparison = tuple[Manifest | None, Manifest | None, tuple[Change, ...], str]

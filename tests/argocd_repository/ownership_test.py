@@ -129,3 +129,15 @@ def test_no_exclusion_for_a_synced_source_or_a_repository_without_applications(r
     report = repository.diff(before, {"out/shop/role.yaml": ROLE})
     assert dangers(report)
     assert not report["suggested_settings"]
+
+
+def test_applications_of_the_same_name_are_told_apart_by_their_namespaces(repository):
+    moved = application(finalizer=True)
+    moved["metadata"]["namespace"] = "teams"
+    before = {**SHOP, "out/apps/shop.yaml": application(finalizer=True)}
+    report = repository.diff(before, {"out/apps/shop.yaml": moved})
+    risks = [risk for verdict in report["verdicts"] for risk in verdict["risks"]]
+    assert {risk["consequence"] for risk in risks if risk["rule"] == "application-changed"} == {
+        "it moves from the argocd/shop Application to the teams/shop Application, "
+        "and argocd/shop prunes it if it syncs first"
+    }
