@@ -7,6 +7,7 @@ import pytest
 from charts_py.argocd_repository.settings import FILE as SETTINGS
 from tests.argocd_repository.manifests import (
     CREATED,
+    LEFT,
     PATCHED,
     PRUNED,
     SHOP,
@@ -14,6 +15,7 @@ from tests.argocd_repository.manifests import (
     VOLUME,
     application,
     application_set,
+    dangers,
     deployment,
     effects,
     not_evaluated,
@@ -271,3 +273,39 @@ def test_broken_kustomization_hides_readers_only_if_it_patches_their_sources(rep
     kustomization = {"resources": ["shop.yaml", "missing.yaml"], "patches": [patch]}
     before = {**KUSTOMIZED_APPLICATIONS, "apps/kustomization.yaml": kustomization}
     assert states(repository.diff(before, {"out/new.yaml": volume()})) == {"out/new.yaml": state}
+
+
+def self_managed_directory_and_chart(policy):
+    """Return a directory whose Application deploys itself, and the edits that turn it into a chart."""
+    root = application("out/apps", name="root", cluster="in-cluster", policy=policy, finalizer=True)
+    directory = {**SHOP, "out/apps/root.yaml": root, "out/apps/shop.yaml": application(finalizer=True)}
+    chart = {
+        "out/apps/Chart.yaml": CHART_FILE,
+        "out/apps/shop.yaml": None,
+        "out/apps/templates/shop.yaml": application(finalizer=True),
+    }
+    return directory, chart
+
+
+def test_self_managed_directory_that_becomes_a_chart_keeps_its_applications(repository):
+    directory, chart = self_managed_directory_and_chart({})
+    report = repository.diff(directory, {**chart, "out/shop/web.yaml": deployment(3)})
+    assert effects(report) == {
+        (WEB, PATCHED, "eu"),
+        ("Application.argoproj.io argocd/root", LEFT, "in-cluster"),
+    }
+    assert not not_evaluated(report)
+
+
+def test_application_that_stops_deploying_itself_prunes_itself_if_it_prunes_automatically(repository):
+    report = repository.diff(*self_managed_directory_and_chart({"automated": {"prune": True}}))
+    assert ("Application.argoproj.io argocd/root", PRUNED, "in-cluster") in effects(report)
+    assert dangers(report) == {"data-deleted"}
+
+
+@pytest.mark.parametrize("policy", [{}, {"automated": {"prune": True}}])
+def test_chart_that_becomes_a_self_managed_directory_creates_nothing(repository, policy):
+    directory, chart = self_managed_directory_and_chart(policy)
+    repository.write(directory)
+    report = repository.diff(chart, {**dict.fromkeys(chart), **directory})
+    assert (effects(report), not_evaluated(report)) == (set(), set())

@@ -13,7 +13,19 @@ from charts_py.argocd_repository.step4_sources.targets import inputs_of
 def retired_roots(revision: RepositoryRevision, other: RepositoryRevision) -> set[str]:
     """Return the roots of `revision` that are not deployed, because a source deploys them in `other`."""
     deployed_by_other = _files_of_sources(revision, other) | _moved_definitions(revision, other)
-    return (deployed_by_other & revision.roots) - other.roots - revision.retired - broken_roots(revision)
+    staying = other.roots | _bootstrap_files(revision, other) | broken_roots(revision)
+    return (deployed_by_other & revision.roots) - revision.retired - staying
+
+
+def _bootstrap_files(revision: RepositoryRevision, other: RepositoryRevision) -> set[str]:
+    """Return the files of the Applications that deploy themselves in `other`.
+
+    Someone applied such an Application by hand, so it also exists where it does not deploy itself.
+    """
+    identities = {
+        each.identity for each in other.definitions if each.parent and each.parent.owner == each.identity
+    }
+    return {each.path for each in revision.definitions if each.identity in identities and each.source is None}
 
 
 def broken_roots(revision: RepositoryRevision) -> set[str]:

@@ -6,6 +6,7 @@ from functools import partial
 from typing import Final
 
 from charts_py.argocd_repository.step3_applications.applications import DiscoveredApplication
+from charts_py.argocd_repository.step4_sources.targets import Target
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.contract.accessors import text
 from charts_py.contract.argocd import objects as argo
@@ -76,11 +77,7 @@ class ApplicationFates:
     def deploys_no_data(self, placed: PlacedManifest) -> bool:
         """Return whether every object of an old Application or ApplicationSet is known to hold no data."""
         before = self._placement.revisions[0]
-        targets = []
-        for target in before.targets:
-            application = target.application
-            if application and placed.identity in (application.owner, ObjectId.of(application.manifest)):
-                targets.append(target)
+        targets = [each for each in before.targets if _is_deleted_with(each, placed.identity)]
 
         for output in map(before.reader.output, targets):
             if output.error or output.problems or output.unread:
@@ -115,3 +112,13 @@ class ApplicationFates:
             if not all(argo.is_hook(each.document.manifest) for each in output.objects):
                 return False
         return True
+
+
+def _is_deleted_with(target: Target, identity: ObjectId) -> bool:
+    """Return whether a target is deleted with an Application or ApplicationSet, at any depth."""
+    for application in target.lineage:
+        if identity in (application.owner, ObjectId.of(application.manifest)):
+            return True
+        if not application.cascades:
+            break
+    return False
