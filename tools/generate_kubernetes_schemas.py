@@ -18,13 +18,11 @@ from typing import Any
 import zstandard
 
 from charts_py.validation.schemas.catalog import KUBERNETES_SCHEMA_DIR, SUFFIX
+from charts_py.validation.schemas.kubernetes_constraints import QUANTITY_PATTERN
 from charts_py.validation.schemas.structural import CHECKED_FORMATS, GroupVersionKind, Schema
 
 ROOT = Path(__file__).parents[1]
 _BUNDLE_REF = "#/$defs/"
-
-QUANTITY_PATTERN = r"^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]+)?$"
-"""The syntax of a Kubernetes quantity. The upstream schema accepts any string."""
 
 BASE64_PATTERN = r"^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$"
 """Replaces `format: byte`, which JSON Schema does not define."""

@@ -14,9 +14,11 @@ import jsonschema_rs
 from jsonschema_rs import ValidationErrorKind
 from msgspec.json import encode
 
+from charts_py.contract.accessors import mapping
 from charts_py.contract.finding import Defect, Finding
 from charts_py.contract.kinds import is_built_in, is_sops_ciphertext, is_sops_encrypted
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.workload_kinds import WORKLOAD_KINDS, template_owner
 from charts_py.fleet.crd_files import read_crds
 from charts_py.fleet.normalize import cluster_scoped_kinds
 from charts_py.validation.schemas import catalog, list_keys, nulls
@@ -24,6 +26,7 @@ from charts_py.validation.schemas.catalog import Catalog
 from charts_py.validation.schemas.kubernetes_constraints import (
     EXCLUSIVE_GROUPS,
     ONE_SOURCE,
+    QUANTITY_PATTERN,
 )
 from charts_py.validation.schemas.structural import GroupVersionKind, Schema, SchemaError, schemas_from_crd
 
@@ -74,7 +77,8 @@ class SchemaCheck:
                 continue
             key = text, id(validator)
             if key not in self._problems:
-                self._problems[key] = validator.problems(_decrypted_shape(gvk, manifest))
+                problems = validator.problems(_decrypted_shape(gvk, manifest))
+                self._problems[key] = problems or self._pod_template_problems(kubernetes, manifest)
             for finding in self._problems[key]:
                 if finding.defect is Defect.REPEATED_ENTRY:
                     finding = replace(finding, rule=RULE_FIELD, fix="rename or remove one of them")
@@ -82,6 +86,25 @@ class SchemaCheck:
                     finding = replace(finding, problem=f"{finding.problem} (schema of {schema_name or gvk})")
                 findings.append(replace(finding, cluster=cluster, object=ObjectId.of(manifest)))
         return findings
+
+    def _pod_template_problems(self, kubernetes: str, manifest: Manifest) -> tuple[Finding, ...]:
+        """Check the pods of a custom workload. Its CRD accepts values that the API server refuses in pods."""
+        identity = ObjectId.of(manifest)
+        kind = WORKLOAD_KINDS.get(qualified_kind(identity))
+        if kind is None or is_built_in(identity.group) or template_owner(identity, manifest) != identity:
+            return ()
+        template = mapping(manifest, *kind.template)
+        validator = self._validator(_kind("v1", "PodTemplate"), catalog.minor_version(kubernetes), {})
+        if not template or validator is None:
+            return ()
+
+        header = {"apiVersion": "v1", "kind": "PodTemplate", "metadata": {"name": "pod"}}
+        (built_in,) = self.drop_unset_nulls(kubernetes, [{**header, "template": template}])
+        path = ".".join(kind.template)
+        return tuple(
+            replace(each, field=path + each.field.removeprefix("template"))
+            for each in validator.problems(built_in)
+        )
 
     def drop_unset_nulls(
         self, kubernetes: str, manifests: Iterable[Mapping[str, Any]]
@@ -286,6 +309,8 @@ def _error_message(error: jsonschema_rs.ValidationError, redacted: Manifest) -> 
             return f"unknown fields: {', '.join(map(repr, fields))}; not in the schema"
         case ValidationErrorKind.Required(property=field):
             return f"missing field {field!r}"
+        case ValidationErrorKind.Pattern(pattern=pattern) if pattern == QUANTITY_PATTERN:
+            return f"{quoted} is not a valid quantity, such as 500m, 16 or 32Gi"
         case ValidationErrorKind.Pattern(pattern=pattern):
             return f"{quoted} does not match pattern {pattern!r}"
         case ValidationErrorKind.Format(format=name):

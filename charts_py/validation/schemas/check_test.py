@@ -83,3 +83,24 @@ def test_list_kind_is_reported(check):
     items = {"apiVersion": "v1", "kind": "List", "metadata": {"name": "a"}, "items": [config_map(dat={})]}
     (finding,) = check(items)
     assert (finding.rule, "individually" in finding.message) == ("schema-missing", True)
+
+
+@pytest.mark.parametrize(
+    ("container", "fields"),
+    [
+        ({"resources": {"limits": {"memory": "512Mi", "cpu": 1}}}, []),
+        ({"resources": {"limits": None}}, []),
+        ({"resources": {"limits": {"memory": "512MB"}}}, ["resources.limits.memory"]),
+        ({"name": "Web Server"}, ["name"]),
+    ],
+)
+def test_pods_of_a_rollout_are_checked_like_those_of_a_deployment(check, container, fields):
+    pod = {"containers": [{"name": "web", "image": "web:1", **container}]}
+    rollout = {
+        "apiVersion": "argoproj.io/v1alpha1",
+        "kind": "Rollout",
+        "metadata": {"name": "web", "namespace": "shop"},
+        "spec": {"selector": {}, "template": {"spec": pod}},
+    }
+    expected = [f"spec.template.spec.containers[0].{field}" for field in fields]
+    assert [finding.field for finding in check(rollout)] == expected

@@ -151,6 +151,8 @@ _COUNT_OR_PERCENT: Final = {"type": ["integer", "string"], "minimum": 0, "patter
 _SURGE: Final = {**_COUNT_OR_PERCENT, "pattern": "^[0-9]+%$"}
 _NOT_NEGATIVE: Final = {"minimum": 0}
 _MODE: Final = {"minimum": 0, "maximum": 0o777}
+QUANTITY_PATTERN: Final = r"^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]+)?$"
+"""The syntax of a Kubernetes quantity. The upstream schema accepts any string."""
 _QUANTITY: Final = {"$ref": "#/definitions/io.k8s.apimachinery.pkg.api.resource.Quantity"}
 _RESOURCE_LIST: Final = {
     "patternProperties": {

@@ -87,7 +87,7 @@ REJECTED = [
     ("pod", "spec/volumes/1/emptyDir", {}, "emptyDir and secret are mutually exclusive"),
     ("pod", "spec/tolerations/0/effect", "noschedule", "must be one of"),
     ("pod", "spec/containers/0/resources/requests/cpu", "-1", "does not match pattern"),
-    ("pod", "spec/containers/0/resources/requests/memory", "1GiB", "does not match pattern"),
+    ("pod", "spec/containers/0/resources/requests/memory", "1GiB", "is not a valid quantity"),
     ("pod", "spec/containers/0/resources/requests/cpus", "1", "unknown fields: 'cpus'"),
     ("pod", "spec/containers/0/env/0/name", "A=B", "does not match pattern"),
     ("pod", "spec/nodeSelector/pool", "a b", "does not match pattern"),
