@@ -23,7 +23,7 @@ from charts_py.contract.workload_kinds import (
     template_owner,
 )
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import CRD, REDIS, ObjectReview
+from charts_py.review.model import CRD, REDIS, Effect, ObjectReview
 from charts_py.review.postgresql import is_moved_archive, is_renamed_schedule
 from charts_py.review.restart import autoscalers_of, remaining_workload, rollout_of
 from charts_py.review.rule_registry import on_apply, on_prune
@@ -140,8 +140,6 @@ def needed_object_deleted(review: ObjectReview) -> Iterator[Finding]:
     is_temporary_policy = risk is _ADMISSION and is_for_recovery(review, review.old)
     if risk and not is_temporary_policy and not is_renamed_schedule(review) and not is_moved_archive(review):
         yield risk
-    if review.is_a(*AUTOSCALER_KINDS) and not _target_stays_scaled(review):
-        yield _AUTOSCALER
     if (
         review.is_a("DatabaseRole.postgresql.cnpg.io")
         and value_at(review.old, "spec", "databaseRoleReclaimPolicy") != "delete"
@@ -156,6 +154,15 @@ def needed_object_deleted(review: ObjectReview) -> Iterator[Finding]:
     ):
         consequence = "its workloads accept plaintext connections unless a wider policy is STRICT"
         yield Finding(RiskRule.MTLS_OPTIONAL, consequence, "keep the PeerAuthentication")
+
+
+@on_prune
+def autoscaler_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
+    if not review.is_a(*AUTOSCALER_KINDS):
+        return
+    is_target_deleted = cluster.effect(scale_target(review.object, review.old)) is Effect.PRUNED
+    if not is_target_deleted and not _target_stays_scaled(review):
+        yield _AUTOSCALER
 
 
 def _target_stays_scaled(autoscaler: ObjectReview) -> bool:

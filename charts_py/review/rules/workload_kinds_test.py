@@ -47,6 +47,7 @@ def test_removed_autoscaler_is_reported_unless_something_else_sets_the_replicas(
     assert ratings(before, [web()]) == {"warning autoscaler-removed"}
     assert ratings(before, [web(replicas=3)]) == set()
     assert ratings(before, [web(), autoscaler(other)]) == set()
+    assert ratings(before, []) == {"warning workload-removed"}
 
 
 @pytest.mark.parametrize(
