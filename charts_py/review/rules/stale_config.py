@@ -9,7 +9,7 @@ from typing import Any, Final
 from charts_py.contract import labels
 from charts_py.contract.accessors import entries, mapping, mappings, string_map, text, value_at
 from charts_py.contract.finding import Finding, Severity
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.workload_kinds import LONG_RUNNING, ROLLOUT, template_owner
 from charts_py.review.cluster_change import ClusterChange
@@ -20,7 +20,6 @@ from charts_py.validation.checks.pods import PodTemplate, pod_template
 _NEW_PODS: Final = (Effect.CREATED, Effect.RECREATED, Effect.RESTARTED)
 _ALL_KEYS: Final = ""
 _MAX_LISTED: Final = 10
-_FIX: Final = "restart them after the sync with kubectl rollout restart"
 _FLEET_ADVICE: Final = f", or give each workload the annotation {labels.RESTART_ON_CONFIG_CHANGE}=true"
 
 
@@ -57,7 +56,9 @@ def pods_keep_old_config(review: ObjectReview, cluster: ClusterChange) -> Iterat
         )
     if frozen:
         consequence = f"the running pods of {_names(frozen)} keep the old value"
-        yield Finding(RiskRule.OLD_CONFIG_IN_USE, consequence, _FIX, fleet_advice=_FLEET_ADVICE)
+        yield Finding(
+            RiskRule.OLD_CONFIG_IN_USE, consequence, _restart_advice(frozen), fleet_advice=_FLEET_ADVICE
+        )
     if updated - frozen and not review.built_in:  # NovaCron's own programs reload their files
         consequence = (
             f"the running pods of {_names(updated - frozen)} get the new files, "
@@ -66,10 +67,18 @@ def pods_keep_old_config(review: ObjectReview, cluster: ClusterChange) -> Iterat
         yield Finding(
             RiskRule.OLD_CONFIG_IN_USE,
             consequence,
-            _FIX,
+            _restart_advice(updated - frozen),
             severity=Severity.NOTICE,
             fleet_advice=_FLEET_ADVICE,
         )
+
+
+def _restart_advice(workloads: set[ObjectId]) -> str:
+    commands = {
+        "kubectl argo rollouts restart" if qualified_kind(each) == ROLLOUT else "kubectl rollout restart"
+        for each in workloads
+    }
+    return f"restart them after the sync with {' or '.join(sorted(commands))}"
 
 
 def _names(workloads: set[ObjectId]) -> str:

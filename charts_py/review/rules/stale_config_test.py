@@ -69,3 +69,16 @@ def test_new_label_changes_no_value():
     assert not ratings(
         [OLD, reader], [manifest("ConfigMap", "settings", {"data": OLD["data"]}, labels={"a": "b"}), reader]
     )
+
+
+@pytest.mark.parametrize(
+    ("kind", "command"),
+    [
+        ("Deployment.apps", "kubectl rollout restart"),
+        ("Rollout.argoproj.io", "kubectl argo rollouts restart"),
+    ],
+)
+def test_fix_names_the_command_that_can_restart_the_workload(kind, command):
+    reader = workload("web", ENV_FROM, kind)
+    (risk,) = risks([OLD, reader], [NEW, reader])
+    assert risk.fix.startswith(f"restart them after the sync with {command}")
