@@ -527,3 +527,21 @@ def test_invalid_field_is_reported_with_its_own_fix(repository):
     (risk,) = verdict["risks"]
     assert risk["consequence"] == "spec.minReadySeconds: -1 is out of range (field-invalid)"
     assert risk["fix"] == "use at least 0"
+
+
+@pytest.mark.parametrize(
+    ("spec", "is_denied"),
+    [
+        ({"sourceRepos": ["*", "!https://example.com/**"]}, True),
+        ({"destinations": [{"server": "*", "namespace": "!shop"}]}, True),
+        ({"sourceRepos": ["https://example.com/other"]}, False),
+    ],
+)
+def test_fix_for_a_refused_application_mentions_the_deny_patterns(repository, spec, is_denied):
+    repository.write({"out/project.yaml": project(destinations=[{"server": "*", "namespace": "*"}])})
+    report = repository.diff(
+        {"out/app.yaml": application(), "out/shop/web.yaml": web()}, {"out/project.yaml": project(**spec)}
+    )
+    (verdict,) = report["verdicts"]
+    (fix,) = {risk["fix"] for risk in verdict["risks"] if risk["rule"] == "object-refused"}
+    assert ("`!` pattern" in fix) == is_denied

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract import labels, names, selectors
@@ -92,7 +92,7 @@ def source_not_allowed(view: ArgoView) -> Iterator[Finding]:
                     f"Application {application.name}: project {application.project} allows "
                     f"{', '.join(allowed) or 'no repository'}, not {repo}"
                 )
-                fix = "add it to sourceRepos"
+                fix = _allow_advice("add it to sourceRepos", allowed)
                 yield violation(
                     application.owner, f"{field}.repoURL", problem, fix, missing=repo, candidates=allowed
                 )
@@ -104,7 +104,7 @@ def destination_not_allowed(view: ArgoView) -> Iterator[Finding]:
     destinations = {
         name: Destinations(mapping(manifest, "spec")) for name, (_, manifest) in view.projects.items()
     }
-    for application, _ in _applications_with_project(view):
+    for application, project in _applications_with_project(view):
         kind, cluster = application.destination
         for namespace in sorted(view.namespaces(application)):
             if not destinations[application.project].allow(kind, cluster, namespace):
@@ -114,7 +114,15 @@ def destination_not_allowed(view: ArgoView) -> Iterator[Finding]:
                 )
                 field = f"{application.field}.destination"
                 rejected = application.project, cluster, namespace
-                yield violation(application.owner, field, problem, "add it", rejected=rejected)
+                patterns = [text(each, key) for each in mappings(project, "destinations") for key in each]
+                fix = _allow_advice("add it", patterns)
+                yield violation(application.owner, field, problem, fix, rejected=rejected)
+
+
+def _allow_advice(advice: str, patterns: Iterable[str]) -> str:
+    """A deny pattern overrides every other entry, so a new entry may not be enough."""
+    has_deny_pattern = any(pattern.startswith("!") for pattern in patterns)
+    return f"{advice}, or narrow the `!` pattern that denies it" if has_deny_pattern else advice
 
 
 @rule("argo-kind-not-allowed", RuleSeverity.ERROR, refused=True)
