@@ -309,3 +309,11 @@ def test_chart_that_becomes_a_self_managed_directory_creates_nothing(repository,
     repository.write(directory)
     report = repository.diff(chart, {**dict.fromkeys(chart), **directory})
     assert (effects(report), not_evaluated(report)) == (set(), set())
+
+
+def test_self_managed_root_without_a_namespace_keeps_its_applications_as_a_chart(repository):
+    directory, chart = self_managed_directory_and_chart({})
+    root = directory["out/apps/root.yaml"]
+    root["spec"]["destination"]["namespace"] = root["metadata"].pop("namespace")
+    report = repository.diff(directory, {**chart, "out/shop/web.yaml": deployment(3)})
+    assert {each for each in effects(report) if not each[0].endswith("root")} == {(WEB, PATCHED, "eu")}

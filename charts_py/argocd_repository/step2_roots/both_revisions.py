@@ -22,10 +22,17 @@ def _bootstrap_files(revision: RepositoryRevision, other: RepositoryRevision) ->
 
     Someone applied such an Application by hand, so it also exists where it does not deploy itself.
     """
-    identities = {
-        each.identity for each in other.definitions if each.parent and each.parent.owner == each.identity
-    }
-    return {each.path for each in revision.definitions if each.identity in identities and each.source is None}
+    identities = set()
+    for application in other.applications:
+        parent = application.definition.parent
+        # Only the synced copy gets the destination's namespace, so the identities can differ.
+        if parent and (parent.definition.path, parent.name) == (
+            application.definition.path,
+            application.name,
+        ):
+            identities.add(parent.identity)
+    definitions = [each.definition for each in revision.applications if each.identity in identities]
+    return {each.path for each in definitions if each.source is None}
 
 
 def broken_roots(revision: RepositoryRevision) -> set[str]:
