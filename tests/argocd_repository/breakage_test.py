@@ -545,3 +545,9 @@ def test_fix_for_a_refused_application_mentions_the_deny_patterns(repository, sp
     (verdict,) = report["verdicts"]
     (fix,) = {risk["fix"] for risk in verdict["risks"] if risk["rule"] == "object-refused"}
     assert ("`!` pattern" in fix) == is_denied
+
+
+def test_malformed_quantity_in_a_rollout_is_a_danger(repository):
+    valid, invalid = ({**web(), "apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout"} for _ in range(2))
+    invalid["spec"]["template"]["spec"]["containers"][0]["resources"] = {"limits": {"memory": "512MB"}}
+    assert risks(compare(repository, [valid], [invalid])) == {"danger object-refused Rollout"}

@@ -82,7 +82,7 @@ class SchemaCheck:
             for finding in self._problems[key]:
                 if finding.defect is Defect.REPEATED_ENTRY:
                     finding = replace(finding, rule=RULE_FIELD, fix="rename or remove one of them")
-                else:
+                elif finding.rule == RULE:
                     finding = replace(finding, problem=f"{finding.problem} (schema of {schema_name or gvk})")
                 findings.append(replace(finding, cluster=cluster, object=ObjectId.of(manifest)))
         return findings
@@ -102,8 +102,9 @@ class SchemaCheck:
         (built_in,) = self.drop_unset_nulls(kubernetes, [{**header, "template": template}])
         path = ".".join(kind.template)
         return tuple(
-            replace(each, field=path + each.field.removeprefix("template"))
+            replace(each, rule=RULE_FIELD, field=path + each.field.removeprefix("template"))
             for each in validator.problems(built_in)
+            if each.defect is not Defect.UNKNOWN_FIELDS  # The API server drops them.
         )
 
     def drop_unset_nulls(
