@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
-from itertools import chain
 
 from charts_py.argocd_repository import settings, waivers
 from charts_py.argocd_repository.discovery import read_revisions
@@ -19,9 +18,10 @@ from charts_py.argocd_repository.step6_accounting.evidence import collect_eviden
 from charts_py.argocd_repository.step6_accounting.file_report import build_report
 from charts_py.argocd_repository.step6_accounting.file_states import decide
 from charts_py.argocd_repository.unused_inputs import with_unused_inputs
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError
 from charts_py.renderers.cache import Cache
 from charts_py.review.model import Report
 
@@ -61,9 +61,9 @@ def compare_directory(
         _refuse_new_invalid_files(selection)
         placement = ClusterPlacement(selection.targets, named_clusters)
         comparison = ObjectComparison(placement, selection)
-        pairs = [pair for pair in comparison.changed_pairs() if pair.latest.key not in omitted]
-        pairs += comparison.wiped_objects(pairs)
-        changed_objects = list(filter(None, chain.from_iterable(pairs)))
+        changes = comparison.changed_objects(omitted)
+        pairs = [changed.pair for changed in changes]
+        changed_objects = [side for pair in pairs for side in (pair.old, pair.new) if side is not None]
 
         # Step 6: account for each changed file.
         knows_clusters = bool(base_settings.clusters)
@@ -71,11 +71,11 @@ def compare_directory(
 
         # The risk rules claim less if a part of the change is unknown, so they run last.
         is_known = not any(decide(evidence).obstacles for evidence in files)
-        verdicts = comparison.verdicts(pairs, is_whole_change_known=is_known)
+        verdicts = comparison.verdicts(changes, is_whole_change_known=is_known)
         report = build_report(selection, files, [pair.latest for pair in pairs], verdicts, full=full)
         report = replace(report, base=base, notes=[*report.notes, *comparison.neighbors.notes()])
         report = with_chart_updates(report, selection, placement)
-        report = with_unused_inputs(report, selection, effective_settings)
+        report = with_unused_inputs(report, selection)
 
     report = waivers.apply(report, effective_settings)
     return waivers.with_settings_change(report, old_file, new_file)
@@ -86,28 +86,29 @@ def _require_manifests(revisions: Sequence[RepositoryRevision]) -> None:
         directory = revisions[-1].contents.snapshot.directory
         raise UserError(
             f"{directory} contains no Kubernetes manifests, either now or at the base commit; pass "
-            "the directory of your manifests, kustomizations or charts to --directory"
+            "the directory of your manifests, kustomizations or charts to --directory. If the repository "
+            "has only values files, its Applications are defined elsewhere; commit a copy of them here"
         )
 
 
 def _refuse_new_invalid_files(selection: Selection) -> None:
     """Refuse a file that the change makes invalid. Ignoring it would report its objects as pruned."""
     before, after = selection.revisions
-    known_problems: set[Problem] = set()
+    known_problems: set[Finding] = set()
     for target in selection.targets[before]:
         known_problems.update(before.reader.output(target).problems)
 
     problems = set()
     for target in selection.targets[after]:
         for problem in after.reader.output(target).problems:
-            is_new = problem not in known_problems or problem.file in selection.changed_paths
-            if is_new and (after.in_scope(target) or after.contents.in_scope(problem.file)):
+            is_new = problem not in known_problems or problem.location.file in selection.changed_paths
+            if is_new and (after.in_scope(target) or after.contents.in_scope(problem.location.file)):
                 problems.add(problem)
 
     # If an Application that syncs its own file becomes invalid, no source reads that file any more.
     former_definitions = after.retired.intersection(definition.path for definition in before.definitions)
     for path in selection.changed_paths & (after.loose_paths() | former_definitions):
         if before.contents.file(path).documents and not before.contents.file(path).errors:
-            problems.update(replace(error, file=path) for error in after.contents.file(path).errors)
+            problems.update(error.in_file(path) for error in after.contents.file(path).errors)
     if problems:
         raise FleetError(problems)

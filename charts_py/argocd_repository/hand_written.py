@@ -13,14 +13,15 @@ from charts_py.argocd_repository.discovery import read_revisions
 from charts_py.argocd_repository.step1_git_tree.snapshot import Snapshot
 from charts_py.argocd_repository.step3_applications.applications import DiscoveredApplication
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
-from charts_py.contract.argocd import pruning
+from charts_py.contract.finding import Finding, synth_warning
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.repository import ARGOCD, GENERATED
 from charts_py.contract.risks import RiskRule
 from charts_py.renderers.cache import Cache
 from charts_py.review.fleet.takeovers import LiveKey, Takeover
-from charts_py.review.model import Report
+from charts_py.review.model import Effect, Report
+from charts_py.review.sync import Fate
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -81,35 +82,34 @@ class HandWritten:
             if placed is None or placed.application is None:
                 continue
             successor = successors.get(placed.application.identity)
-            if successor is None:
-                outcome = pruning.after_deletion(placed.manifest, placed.application)
-            else:
-                outcome = pruning.after_removal(placed.manifest, successor)
+            fate = Fate(application=successor or placed.application, is_deleted=successor is None)
             takeovers[key] = Takeover(
                 manifest=before[key].manifest if key in before else None,
                 application=placed.application.name,
                 is_still_delivered=key in after,
-                may_be_deleted=outcome.deleted,
+                may_be_deleted=fate.of(placed.manifest).effect is Effect.PRUNED,
             )
         return takeovers
 
-    def overlap_warnings(self, generated: Collection[LiveKey]) -> Iterator[str]:
-        """Yield a line for each Application that also delivers objects of the fleet."""
+    def overlap_warnings(self, generated: Collection[LiveKey]) -> Iterator[Finding]:
+        """Yield a warning for each Application that also delivers objects of the fleet."""
         shared: dict[str, set[str]] = {}
         try:
             deliveries, _ = self._deliveries(self._working_tree)
         except UserError:
-            yield f"the hand-written Applications cannot be read; run novacron validate {ARGOCD} to see why"
+            yield synth_warning(
+                "the hand-written Applications cannot be read", f"run novacron validate {ARGOCD} to see why"
+            )
             return
         for key, placed in deliveries.items():
             if key in generated and placed.application is not None:
                 name = f"{placed.application.name} ({placed.application.file})"
                 shared.setdefault(name, set()).add(str(placed.identity))
         for name, objects in sorted(shared.items()):
-            yield (
+            yield synth_warning(
                 f"the Application {name} also delivers {join_truncated(sorted(objects), 3)}, so it and "
-                "NovaCron's Application would revert each other; remove its finalizer, let that sync, and "
-                "then delete it"
+                "NovaCron's Application would revert each other",
+                "remove its finalizer, let that sync, and then delete it",
             )
 
     def _deliveries(

@@ -9,6 +9,7 @@ from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Final
 
 from charts_py.contract import names
+from charts_py.contract.finding import Cause, Finding, cause_at
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD
@@ -19,7 +20,6 @@ from charts_py.fleet.problem import format_path
 from charts_py.inputs.credential_patterns import has_credential
 from charts_py.inputs.positions import KeyPath
 from charts_py.validation.checks.rules.argocd import ARGOCD_CREDENTIAL
-from charts_py.validation.finding import Cause, Finding, cause_at
 
 if TYPE_CHECKING:
     from charts_py.fleet.check import FleetSource
@@ -101,7 +101,7 @@ def setting_for_field(identity: ObjectId, field: str) -> KeyPath:
     return ()
 
 
-def _setting_cause(file: FleetSource, region: Region, setting: KeyPath) -> Cause:
+def setting_cause(file: FleetSource, region: Region, setting: KeyPath) -> Cause:
     path = setting_path(file.root, region.position, setting)
     return cause_at(file.source.file, file.root.mark_of(path), format_path(path))
 
@@ -119,7 +119,7 @@ def _find_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
                 origin = file.origins.get(region, {}).get(finding.object)
                 if origin is not None and finding.field != PATCHES:
                     return Cause(file=origin[0], line=origin[1], column=1, path=finding.field)
-                return _setting_cause(file, settings, setting_for_field(finding.object, finding.field))
+                return setting_cause(file, settings, setting_for_field(finding.object, finding.field))
             return _waiver_cause(file, finding)
     return None
 
@@ -133,7 +133,7 @@ def _credential_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause |
     # Try the longest name first, so that region `eu` does not match the Applications of region `eu-west`.
     for file, region in sorted(regions, key=lambda each: -len(each[1].path)):
         if finding.object.name.startswith(names.region_application(region.environment, region.name, "")):
-            return _setting_cause(file, region, ("addOns",))
+            return setting_cause(file, region, ("addOns",))
     return None
 
 
@@ -143,7 +143,7 @@ def _waiver_cause(file: FleetSource, finding: Finding) -> Cause:
     Findings about a whole environment always concern a waiver.
     """
     for position, waiver in enumerate(file.environment.waivers):
-        if waiver.object in (str(finding.object), finding.object.name) and waiver.rule in finding.message:
+        if waiver.object in (str(finding.object), finding.object.name) and waiver.rule in finding.rejected:
             return _cause_at(file, ("waivers", position))
     return _cause_at(file, ("waivers",))
 

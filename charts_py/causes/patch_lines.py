@@ -5,22 +5,20 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+from charts_py.causes.findings import setting_cause
 from charts_py.contract.accessors import value_at, value_at_field
+from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.settings.additions import PATCHES, patch_keys
 from charts_py.fleet.check import FleetSource
-from charts_py.fleet.merge import setting_path
-from charts_py.fleet.problem import format_path
 from charts_py.inputs.positions import KeyPath
 from charts_py.resources.patch import MERGE_KEYS
-from charts_py.validation.finding import Cause, Finding, cause_at
 
 
 def patch_cause(file: FleetSource, region: Region, key: str, steps: KeyPath) -> Cause:
     """Return the location of the value at `steps` in the patch with this key."""
-    path = setting_path(file.root, region.position, (PATCHES, key, *steps))
-    return cause_at(file.source.file, file.root.mark_of(path), format_path(path))
+    return setting_cause(file, region, (PATCHES, key, *steps))
 
 
 def with_patch_cause(
@@ -31,8 +29,8 @@ def with_patch_cause(
         return replace(finding, cause=patch_cause(file, region, key, ()))
 
     steps = _steps_to_field(region.patches[key], manifest, finding)
-    message = finding.message + _container_hint(manifest, finding.field)
-    return replace(finding, message=message, cause=patch_cause(file, region, key, steps))
+    finding = finding.with_remark(_container_hint(manifest, finding.field))
+    return replace(finding, cause=patch_cause(file, region, key, steps))
 
 
 def _steps_to_field(patch: Any, value: Any, finding: Finding) -> KeyPath:
@@ -58,8 +56,9 @@ def _steps_to_field(patch: Any, value: Any, finding: Finding) -> KeyPath:
         if steps[-2:-1] in (["containers"], ["initContainers"]) and not value_at(value, "image"):
             return tuple(steps)
 
-    # A finding about an unknown key is located at the parent, and names the key in its message.
-    named = [key for key in patch if repr(key) in finding.message] if isinstance(patch, dict) else []
+    # A finding about an unknown key is located at the parent.
+    keys = patch if isinstance(patch, dict) else ()
+    named = [key for key in keys if key in (*finding.rejected, finding.missing)]
     return (*steps, *named[:1])
 
 
@@ -87,4 +86,4 @@ def _container_hint(manifest: Manifest | None, field: str) -> str:
     existing = [str(value_at(each, "name")) for each in containers if value_at(each, "image")]
     if not existing:
         return ""
-    return f" A patch adds a new container unless it names an existing one: {', '.join(existing)}."
+    return f"A patch adds a new container unless it names an existing one: {', '.join(existing)}."

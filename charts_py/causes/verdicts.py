@@ -21,6 +21,7 @@ from charts_py.causes.fleet_versions import FleetVersions
 from charts_py.causes.manifest_causes import ManifestCauses
 from charts_py.causes.setting_changes import ABSENT, SettingChange
 from charts_py.contract import path_checks
+from charts_py.contract.finding import Cause, unique_causes
 from charts_py.contract.grouping import group_by
 from charts_py.contract.repository import (
     APP,
@@ -31,6 +32,7 @@ from charts_py.contract.repository import (
     OVERRIDES,
     containing_layer_directory,
 )
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.fleet.raw_file import RawFleetFile, read_raw_fleet_file
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.git import file_at, read_at_commit, read_file
@@ -39,7 +41,6 @@ from charts_py.review.fleet.locations import is_user_manifest
 from charts_py.review.model import Verdict
 from charts_py.review.redact import redacted
 from charts_py.review.renames import find_renames
-from charts_py.validation.finding import Cause
 
 if TYPE_CHECKING:
     from charts_py.causes.override_entries import EditedEntry
@@ -84,15 +85,15 @@ class _UserObjects:
     def __init__(self, verdicts: Iterable[Verdict]) -> None:
         self._verdicts = [verdict for verdict in verdicts if not verdict.built_in and not verdict.changes]
         self._by_word: dict[str, list[int]] = {}
-        in_app_layer: list[str] = []
+        in_app_layer: list[Cause | str] = []
         for index, verdict in enumerate(self._verdicts):
             for word in (verdict.object.kind, verdict.object.namespace):
                 self._by_word.setdefault(word, []).append(index)
             if (containing_layer_directory(verdict.files[0]) or "").endswith("/app"):
                 in_app_layer += verdict.causes
-        self.app_layer_causes = _unique(in_app_layer)
+        self.app_layer_causes = unique_causes(in_app_layer)
 
-    def causes_of_listed(self, words: Iterable[str]) -> Iterator[str]:
+    def causes_of_listed(self, words: Iterable[str]) -> Iterator[Cause | str]:
         """Yield the causes of the objects whose kind or namespace is one of the words."""
         for index in sorted(set(chain.from_iterable(self._by_word.get(word, ()) for word in set(words)))):
             yield from self._verdicts[index].causes
@@ -135,9 +136,9 @@ class Sources:
     def changed_fleet_files(self) -> list[FleetVersions]:
         return [self._fleet(environment) for environment in self._changed_environments]
 
-    def waivers(self) -> dict[str, Sequence[Mapping[str, Any]]]:
+    def waivers(self) -> dict[str, Sequence[Waiver]]:
         """Return the waivers of each environment in the working tree. An unreadable fleet file has none."""
-        waivers: dict[str, Sequence[Mapping[str, Any]]] = {}
+        waivers: dict[str, Sequence[Waiver]] = {}
         for path in path_checks.glob(self._root / "fleet", "[!.]*.yaml"):
             file = self.fleet_file(path.stem)
             waivers[path.stem] = file.waivers if file else ()
@@ -170,7 +171,9 @@ class Sources:
         traced = self._with_indirect_causes(self._with_region_causes(verdicts, is_simple=is_simple))
         user_objects = _UserObjects(traced)
         return [
-            replace(verdict, causes=_unique(self._argocd_causes(verdict, user_objects, is_simple=is_simple)))
+            replace(
+                verdict, causes=unique_causes(self._argocd_causes(verdict, user_objects, is_simple=is_simple))
+            )
             if verdict.clusters[0] == ARGOCD
             else verdict
             for verdict in traced
@@ -191,25 +194,25 @@ class Sources:
         traced = []
         for verdict, occurrences in zip(verdicts, by_verdict, strict=True):
             by_region = (causes.get(occurrence, ()) for occurrence in occurrences)
-            traced.append(replace(verdict, causes=_unique(chain.from_iterable(by_region))))
+            traced.append(replace(verdict, causes=unique_causes(chain.from_iterable(by_region))))
         return traced
 
-    def _is_explained(self, occurrence: _Occurrence, causes: Sequence[str]) -> bool:
+    def _is_explained(self, occurrence: _Occurrence, causes: Sequence[Cause | str]) -> bool:
         """Return whether the causes include every edit, so that other regions cannot add one."""
         fleet = self._fleet(occurrence.environment)
         only_fleet_files = len(self._changed_sources) == len(self._changed_environments)
         if not only_fleet_files or self._fallback in causes or not fleet.edits:
             return False
-        return all(edit.region is None for edit in fleet.edits) and set(fleet.causes) <= set(causes)
+        return all(edit.region is None for edit in fleet.edits) and set(fleet.causes) <= set(map(str, causes))
 
     def _trace(
         self, occurrences: Iterable[_Occurrence], *, is_simple: bool
-    ) -> dict[_Occurrence, tuple[str, ...]]:
+    ) -> dict[_Occurrence, tuple[Cause | str, ...]]:
         """Trace one region at a time, so that only its objects are in memory."""
         causes = {}
         for in_region in group_by(occurrences, lambda occurrence: occurrence.cluster).values():
             for occurrence in in_region:
-                causes[occurrence] = _unique(self._region_causes(occurrence, is_simple=is_simple))
+                causes[occurrence] = unique_causes(self._region_causes(occurrence, is_simple=is_simple))
             for replay in self._replays.values():
                 replay.release_objects()
         return causes
@@ -304,7 +307,7 @@ class Sources:
 
     def _with_indirect_causes(self, verdicts: list[Verdict]) -> list[Verdict]:
         """Pass causes on to the old object of a rename, and to workloads with a new checksum."""
-        inherited: dict[int, list[str]] = {}
+        inherited: dict[int, list[Cause | str]] = {}
         for new, old in find_renames(verdicts).items():
             if verdicts[old].causes == (self._fallback,):
                 inherited[old] = list(verdicts[new].causes)
@@ -313,7 +316,7 @@ class Sources:
         result = list(verdicts)
         for index, causes in inherited.items():
             own = [cause for cause in verdicts[index].causes if cause != self._fallback]
-            result[index] = replace(verdicts[index], causes=_unique((*own, *causes)))
+            result[index] = replace(verdicts[index], causes=unique_causes((*own, *causes)))
         return result
 
     def _name(self, path: str) -> str:
@@ -365,6 +368,11 @@ class Sources:
             is_in_environment = entry.file.environment in segments or not segments & environments
             if is_in_environment and segments.issuperset(entry.file.layer.split("/")):
                 causes.append(entry.cause)
+
+        # A replay generates one environment, so it lacks the settings that all of them share.
+        if not causes and not self._upgraded:
+            for fleet in self.changed_fleet_files():
+                causes += [fleet.cause(edit) for edit in fleet.edits if _sets_kubernetes_version(edit)]
         return causes or [self._fallback]
 
     def _fleet_causes(
@@ -460,6 +468,18 @@ def _configures_argocd(edit: SettingChange, segments: set[str]) -> bool:
             return edit.path[0] == "argocd"
 
 
+def _sets_kubernetes_version(edit: SettingChange) -> bool:
+    """Return whether an edit can change the Kubernetes version that is assumed for every Argo CD.
+
+    That is the oldest version in all fleet files.
+    """
+    match edit.stable_path:
+        case ("argocd" | "defaults", "kubernetes") | ("regions", _, "kubernetes") | ("regions", _):
+            return True
+        case _:
+            return False
+
+
 def _is_copied(edit: SettingChange, verdict: Verdict) -> bool:
     """Return whether a change of the object has the same old and new value as a fleet edit."""
     for change in verdict.changes:
@@ -470,7 +490,3 @@ def _is_copied(edit: SettingChange, verdict: Verdict) -> bool:
         ):
             return True
     return False
-
-
-def _unique(causes: Iterable[Cause | str]) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(map(str, causes)))

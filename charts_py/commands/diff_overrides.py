@@ -8,14 +8,13 @@ from pathlib import Path
 from typing import Any
 
 from charts_py.causes.verdicts import Sources
-from charts_py.commands.diff_waivers import waive_fleet_risk, waive_fleet_risks
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, text
+from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, layer_directory
 from charts_py.contract.settings.delivery import ArgoCd
-from charts_py.contract.waivers import utc_today
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.inputs.git import existing_commits, shallow_advice
@@ -29,7 +28,7 @@ from charts_py.review.fleet.overrides.effective_files import effective_files
 from charts_py.review.fleet.overrides.pins import Pin, RegionLayer, directory_among, find_pins
 from charts_py.review.fleet.overrides.verdicts import kept_verdicts, split_by_file, with_override_advice
 from charts_py.review.fleet.unchanged_images import unchanged_image_notes
-from charts_py.review.model import NotEvaluated, Report, Risk, Verdict
+from charts_py.review.model import NotEvaluated, Report, Verdict
 from charts_py.synth.overrides import commit_problem
 
 _Review = Callable[[Sequence[ChangedFile], WorkingTree], list[Verdict]]
@@ -78,7 +77,7 @@ def review_with_overrides(
         verdicts=_with_causes(shown, transitions, sources),
         other_files=other_files(edited, [*applied, *kept]),
         not_evaluated=list(_missing_history(root, transitions.values())),
-        risks=[*waive_fleet_risks(access, sources), *_override_risks(remaining, impacts, sources)],
+        risks=[*access, *_override_risks(remaining, impacts)],
         notes=[
             *messages.hold_notes(remaining.values()),
             *messages.kept_notes(kept_from),
@@ -143,14 +142,16 @@ def _with_causes(
         if transition.edits_override:
             by_application[names.region_application(*transition.place)] = _override_edits(transition, sources)
 
+    def edits_of(path: str) -> tuple[Cause, ...]:
+        return causes.get(directory_among(path, causes), ())
+
     attributed, others = [], []
     for verdict in verdicts:
         if _changes_only_the_commit(verdict) and by_application.get(verdict.object.name):
             attributed.append(replace(verdict, causes=by_application[verdict.object.name]))
             continue
-        for edits, part in split_by_file(
-            verdict, lambda path: causes.get(directory_among(path, causes))
-        ).items():
+        for part in split_by_file(verdict, lambda path: tuple(map(str, edits_of(path)))).values():
+            edits = edits_of(part.files[0])
             if edits and not part.kept_by_override:
                 attributed.append(replace(with_override_advice(part), causes=edits))
             else:
@@ -164,12 +165,12 @@ def _changes_only_the_commit(verdict: Verdict) -> bool:
     return verdict.changes[0].is_under("spec.source.targetRevision")
 
 
-def _override_edits(transition: Transition, sources: Sources) -> tuple[str, ...]:
+def _override_edits(transition: Transition, sources: Sources) -> tuple[Cause, ...]:
     environment, region, layer = transition.place
     regions = (region,) if transition.edits_override else transition.old_pin.held_by
     directories = [layer_directory(environment, name, layer) for name in regions]
     if entries := [entry for entry in sources.override_entries if entry.directory in directories]:
-        return tuple(str(entry.cause) for entry in entries)
+        return tuple(entry.cause for entry in entries)
 
     settings = [("argocd", "layers", layer, "overrides", name) for name in regions]
     for fleet in sources.changed_fleet_files():
@@ -179,7 +180,7 @@ def _override_edits(transition: Transition, sources: Sources) -> tuple[str, ...]
             for edit in fleet.edits:
                 if any(path[: len(edit.path)] == edit.path for path in settings):
                     edits.append(edit)
-            return tuple(str(fleet.cause(edit)) for edit in edits or fleet.edits)
+            return tuple(fleet.cause(edit) for edit in edits or fleet.edits)
     return ()
 
 
@@ -202,12 +203,12 @@ def _impact(
 
 
 def _override_risks(
-    transitions: Mapping[str, Transition], impacts: Mapping[str, messages.Impact], sources: Sources
-) -> Iterator[Risk]:
+    transitions: Mapping[str, Transition], impacts: Mapping[str, messages.Impact]
+) -> Iterator[Finding]:
     edited = [transitions[directory] for directory in impacts]
     for environment, group in group_by(edited, lambda each: each.place.environment).items():
         for risk in messages.override_risks(group, impacts):
-            yield waive_fleet_risk(risk, environment, sources.waivers(), utc_today())
+            yield risk.in_file(f"fleet/{environment}.yaml")
 
 
 def _missing_history(root: Path, transitions: Iterable[Transition]) -> Iterator[NotEvaluated]:

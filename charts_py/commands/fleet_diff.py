@@ -3,27 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from itertools import chain
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from charts_py.commands import fetch_option
 from charts_py.contract import path_checks
 from charts_py.contract.accessors import text
+from charts_py.contract.finding import Finding
 from charts_py.contract.repository import APP, GENERATED
 from charts_py.contract.risks import RiskRule
-from charts_py.contract.waivers import utc_today
 from charts_py.generated_files.git_tree import ChangedFile, GitComparison
 from charts_py.inputs.git import resolve_base
-from charts_py.review.model import NotEvaluated, Report, Risk, Verdict
+from charts_py.review.model import NotEvaluated, Report, Verdict
 
 if TYPE_CHECKING:
     from charts_py.causes.verdicts import Sources
-    from charts_py.contract.settings.waiver import Waiver
     from charts_py.generated_files.destinations import Destinations
     from charts_py.review.fleet.takeovers import LiveKey, Takeover
 
-_CHECK_FAILED: Final = Risk(
+_CHECK_FAILED: Final = Finding(
     RiskRule.MANIFESTS_OUTDATED,
     "novacron synth --check failed, so this diff may not reflect your edits",
     "run novacron synth and commit the result; if the sources have errors, that command lists them",
@@ -51,7 +50,7 @@ def build_report(
     # Import these while Git runs: loading them takes about as long as the comparison.
     from charts_py.causes.verdicts import Sources
     from charts_py.commands.diff_generated import argocd_setting_risks, fleet_destinations, review_generated
-    from charts_py.commands.diff_waivers import apply_waivers
+    from charts_py.commands.diff_waivers import with_waivers
     from charts_py.generated_files.hand_written_files import hand_written_files
     from charts_py.inputs.documents import is_manifest_file
     from charts_py.review.fleet.add_on_upgrades import with_upgrade_risks
@@ -68,51 +67,31 @@ def build_report(
     )
 
     sources = Sources(root, base, comparison.paths)
-    manifests = review_generated(root, base, files, destinations, sources, takeovers=takeovers)
+    report = review_generated(root, base, files, destinations, sources, takeovers=takeovers)
+    report = _with_chart_objects(root, files, report, sources, fetch=fetch)
 
-    generated = _with_chart_objects(root, files, manifests.verdicts, sources, fetch=fetch)
     verdicts = with_upgrade_risks(
-        generated.verdicts, root, comparison.paths, old=sources.old_settings, new=sources.new_settings
+        report.verdicts, root, comparison.paths, old=sources.old_settings, new=sources.new_settings
     )
     verdicts = _with_missing_image_entries(root, verdicts)
     edited = {file.path for file in files if file.path.startswith(f"{GENERATED}/")}
     images = review_new_images(root, base, verdicts, edited, destinations.after.deployed)
-    verdicts = list(images.verdicts)
-    waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
-    verdicts = [apply_waivers(verdict, waivers, utc_today()) for verdict in verdicts]
-
-    unused_inputs = _review_kustomizations(root, base, sources, fetch=fetch)
-    app_risks = _app_file_risks(root, base, comparison.paths, sources)
-    freshness = _check_freshness(root, comparison.paths, synth_check, regenerated=bool(files))
-    return Report(
-        verdicts=sort_verdicts([*verdicts, *user_applications.verdicts]),
-        chart_updates=user_applications.chart_updates,
-        other_files=list(dict.fromkeys([*manifests.other_files, *user_applications.other_files])),
-        not_evaluated=[
-            *unread_files(files, destinations),
-            *user_applications.not_evaluated,
-            *manifests.not_evaluated,
-            *generated.not_evaluated,
-            *freshness.not_evaluated,
-        ],
-        risks=[
-            *manifests.risks,
-            *argocd_setting_risks(sources),
-            *user_applications.risks,
-            *unused_inputs.risks,
-            *app_risks,
-            *freshness.risks,
-        ],
-        base=base,
-        notes=[
-            *manifests.notes,
-            *user_applications.notes,
-            *generated.notes,
-            *images.notes,
-            *unused_inputs.notes,
-        ],
-        suggested_settings=user_applications.suggested_settings,
+    generated = replace(report, base=base, verdicts=images.verdicts).extended(
+        Report(
+            not_evaluated=list(unread_files(files, destinations)),
+            risks=list(argocd_setting_risks(sources)),
+            notes=images.notes,
+        )
     )
+    report = with_waivers(generated, sources).extended(
+        user_applications,  # Their waivers are in the settings file.
+        with_waivers(_review_kustomizations(root, base, fetch=fetch), sources),
+        with_waivers(_review_app_files(root, base, comparison.paths), sources),
+        _check_freshness(root, comparison.paths, synth_check, regenerated=bool(files)),
+    )
+    other_files = list(dict.fromkeys(report.other_files))
+    # Only the hand-written files have a state, and a partial list would mislead.
+    return replace(report, verdicts=sort_verdicts(report.verdicts), other_files=other_files, files=())
 
 
 class _HandWrittenReview(NamedTuple):
@@ -145,16 +124,17 @@ def _review_hand_written(
 
 
 def _with_chart_objects(
-    root: Path, files: Sequence[ChangedFile], verdicts: Sequence[Verdict], sources: Sources, *, fetch: bool
+    root: Path, files: Sequence[ChangedFile], report: Report, sources: Sources, *, fetch: bool
 ) -> Report:
     """Add the objects inside changed Helm charts. The renderers are loaded only if an Application changes."""
-    if not any(text(verdict.new or verdict.old, "kind") == "Application" for verdict in verdicts):
-        return Report(verdicts=verdicts)
+    if not any(text(verdict.new or verdict.old, "kind") == "Application" for verdict in report.verdicts):
+        return report
 
     from charts_py.review.fleet.add_on_charts import review_charts
 
     cache = fetch_option.cache(fetch=fetch)
-    return review_charts(files, verdicts, root, cache, sources.fleet_file, fetch=fetch)
+    charts = review_charts(files, report.verdicts, root, cache, sources.fleet_file, fetch=fetch)
+    return replace(report, verdicts=()).extended(charts)
 
 
 def _with_missing_image_entries(root: Path, verdicts: list[Verdict]) -> list[Verdict]:
@@ -176,11 +156,13 @@ def _check_freshness(
     if synth_check is not None:
         return Report()
     if paths and (path_checks.is_symlink(root / APP) or path_checks.exists(root / APP)):
-        return Report(not_evaluated=[_APP_NOT_RUN])
+        from charts_py.synth.app_record import is_unchanged_since_app_run
+
+        return Report(not_evaluated=[] if is_unchanged_since_app_run(root) else [_APP_NOT_RUN])
     return Report(risks=_outdated_risks(root, paths, regenerated=regenerated))
 
 
-def _review_kustomizations(root: Path, base: str, sources: Sources, *, fetch: bool) -> Report:
+def _review_kustomizations(root: Path, base: str, *, fetch: bool) -> Report:
     """Return the edits without effect in kustomizations. A fleet that has none does not load a renderer."""
     if not path_checks.is_dir(root / "fleet/manifests"):
         return Report()
@@ -191,29 +173,22 @@ def _review_kustomizations(root: Path, base: str, sources: Sources, *, fetch: bo
         return Report()
     from charts_py.review.fleet.kustomizations import review_kustomizations
 
-    cache = fetch_option.cache(fetch=fetch)
-    return review_kustomizations(kustomizations, root, base, cache, _all_waivers(sources))
+    return review_kustomizations(kustomizations, root, base, fetch_option.cache(fetch=fetch))
 
 
-def _app_file_risks(root: Path, base: str, paths: Sequence[str], sources: Sources) -> list[Risk]:
+def _review_app_files(root: Path, base: str, paths: Sequence[str]) -> Report:
     """Check the app's changed YAML files. Any other change does not load a renderer."""
     in_app = [path for path in paths if path.startswith("fleet/app/") and "/templates/" not in path]
     yaml_paths = [path for path in in_app if path.endswith((".yaml", ".yml"))]
     if not yaml_paths or not path_checks.is_file(root / APP):
-        return []
+        return Report()
 
     from charts_py.review.fleet.app_files import repeated_key_risks
 
-    return list(repeated_key_risks(yaml_paths, root, base, _all_waivers(sources)))
+    return Report(risks=list(repeated_key_risks(yaml_paths, root, base)))
 
 
-def _all_waivers(sources: Sources) -> list[Waiver]:
-    from charts_py.fleet.raw_file import read_waiver
-
-    return [read_waiver(fields) for fields in chain.from_iterable(sources.waivers().values())]
-
-
-def _outdated_risks(root: Path, paths: Sequence[str], *, regenerated: bool) -> list[Risk]:
+def _outdated_risks(root: Path, paths: Sequence[str], *, regenerated: bool) -> list[Finding]:
     """Return a risk if the generated manifests do not match the fleet files."""
     from charts_py.synth.cache import is_up_to_date
     from charts_py.synth.outdated import outdated_warning
@@ -221,5 +196,4 @@ def _outdated_risks(root: Path, paths: Sequence[str], *, regenerated: bool) -> l
     # If no generated file differs, someone may have restored them since the last run of synth.
     if not any(path.startswith("fleet/") for path in paths) or (regenerated and is_up_to_date(root)):
         return []
-    consequence, _, fix = outdated_warning(root).partition("; ")
-    return [Risk(RiskRule.MANIFESTS_OUTDATED, consequence, fix)] if consequence else []
+    return list(filter(None, [outdated_warning(root)]))

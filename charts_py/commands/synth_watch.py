@@ -15,7 +15,7 @@ from typing import Any
 from charts_py.commands import exit_codes, synth_output
 from charts_py.contract.program.failure import Failure
 from charts_py.contract.program.user_error import UserError
-from charts_py.fleet.problem import printable
+from charts_py.fleet.problem import headline, printable
 from charts_py.synth.model import Request, SynthResult
 from charts_py.synth.progress import Progress, stderr_progress
 from charts_py.synth.run import require_fleet
@@ -87,10 +87,11 @@ def _print_text(report: Report, request: Request, known_warnings: Sequence[str])
             print_diagnostic(outcome.traceback)
         summary = f"error: {_failure_line(outcome)}"
     else:
-        for warning in outcome.warnings:
+        warnings = synth_output.warning_lines(outcome, request)
+        for warning in warnings:
             if warning not in known_warnings:
                 print_diagnostic(f"warning: {warning}")
-        known_warnings = known_warnings if outcome.blocked else outcome.warnings
+        known_warnings = known_warnings if outcome.blocked else warnings
         summary = _result_line(outcome, request, _changed_paths(report, request.root))
         summary += f" [{report.seconds:.2f} s]"
     print_output(f"{time.strftime('%H:%M:%S')} {printable(' '.join(summary.split()))}")
@@ -110,7 +111,7 @@ def _failure_line(failure: Failure) -> str:
 
 def _result_line(outcome: SynthResult, request: Request, changed: Sequence[str]) -> str:
     problems = synth_output.finding_lines(outcome.findings)
-    problems += [problem.headline() for problem in outcome.unusable]
+    problems += [headline(problem) for problem in outcome.unusable]
     if outcome.blocked:
         return f"error: {_with_count(problems[0], len(problems))}"
     line = synth_output.summary(outcome, request)

@@ -3,23 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from enum import Enum, IntEnum
-from typing import Final
+from enum import StrEnum
+from typing import Final, Self
+
+from charts_py.contract.finding import Severity
+
+NOTICE, WARNING, DANGER = Severity.NOTICE, Severity.WARNING, Severity.DANGER
 
 
-class Severity(IntEnum):
-    """How much attention a risk needs."""
-
-    NOTICE = 1
-    WARNING = 2
-    DANGER = 3
-
-
-NOTICE, WARNING, DANGER = Severity
-
-
-class RiskRule(Enum):
+class RiskRule(StrEnum):
     """The ID, the highest severity and the description of each risk. An ID never changes."""
+
+    severity: Severity
+    doc: str
 
     ACCESS_CONTROL_WEAKENED = (
         "access-control-weakened",
@@ -133,8 +129,8 @@ class RiskRule(Enum):
     DEPENDENCY_REMOVED = (
         "dependency-removed",
         WARNING,
-        "A secret, secret store, certificate or issuer is removed. For a secret that no manifest names, this "
-        "is a notice.",
+        "A secret, secret store, certificate or issuer is removed. For a secret that no manifest names, "
+        "or a store or issuer whose users are removed too, this is a notice.",
     )
     DNS_OWNER_CHANGED = (
         "dns-owner-changed",
@@ -241,7 +237,7 @@ class RiskRule(Enum):
     OLD_CONFIG_IN_USE = (
         "old-config-in-use",
         WARNING,
-        "A ConfigMap or Secret changes, and running pods keep its old value.",
+        "A ConfigMap or Secret changes, and running pods keep its old value or share it with a canary.",
     )
     OLDER_VERSION = "older-version", WARNING, "A container image or Helm chart is downgraded."
     PATCH_UNMATCHED = ("patch-unmatched", WARNING, "The target of a kustomize patch matches no object.")
@@ -414,10 +410,12 @@ class RiskRule(Enum):
         "PostgreSQL would stop accepting writes if one of three zones failed.",
     )
 
-    def __init__(self, id: str, severity: Severity, doc: str) -> None:
-        self.id = id
-        self.severity = severity
-        self.doc = doc
+    def __new__(cls, id: str, severity: Severity, doc: str) -> Self:
+        rule = str.__new__(cls, id)
+        rule._value_ = id
+        rule.severity = severity
+        rule.doc = doc
+        return rule
 
 
-RISK_DOCS: Final[Mapping[str, str]] = {rule.id: rule.doc for rule in RiskRule}
+RISK_DOCS: Final[Mapping[str, str]] = {rule.value: rule.doc for rule in RiskRule}

@@ -1,24 +1,25 @@
 """The data model of a review.
 
 An `ObjectReview` is one object before and after a change, and is the input of the rules. A `Verdict` is the
-result for that object: an `Effect` and any number of `Risk`s. A `Report` collects the verdicts.
+result for that object: an `Effect` and the `Finding` of each risk. A `Report` collects the verdicts.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from enum import StrEnum
 from functools import cached_property
 from typing import Any, Final, NamedTuple, Protocol
 
 from charts_py.contract.accessors import value_at, walk_mappings
+from charts_py.contract.finding import Cause, Finding, Severity
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
-from charts_py.contract.risks import RiskRule, Severity
 from charts_py.inputs.positions import KeyPath
 from charts_py.review.change import Change, Operation
 from charts_py.review.helm_values import with_helm_values
+from charts_py.review.images import image_changes
 from charts_py.review.region_objects import RegionObjects
 from charts_py.review.unified_diff import CONTEXT_LINES, Line, object_diff
 
@@ -62,44 +63,29 @@ CONTROLLER_RESTART: Final = "its controller then restarts the pods"
 
 
 @dataclass(frozen=True)
-class Risk:
-    """A possible harmful consequence of a change, and how to avoid it."""
-
-    rule: RiskRule
-    consequence: str
-    """What happens, as a clause without a final period."""
-    fix: str
-    """What to do about it, or what to check first."""
-    reduced_severity: Severity | None = None
-    """The severity, if it is lower than the rule's."""
-    fleet_advice: str = ""
-    """The continuation of `fix` that applies only in a fleet repository."""
-
-    @property
-    def severity(self) -> Severity:
-        return self.reduced_severity or self.rule.severity
-
-    def waived(self, expires: str, reason: str) -> Risk:
-        return replace(self, reduced_severity=Severity.NOTICE, fix=f"accepted until {expires}: {reason}")
-
-
-@dataclass(frozen=True)
 class Removal:
-    """What happens to a removed object, if its Namespace or a hand-written Application decides it."""
+    """What happens to a removed object."""
 
     effect: Effect
     detail: str = ""
+    confirmation: str = ""
+    """How to confirm the deletion, if Argo CD waits for that."""
+
+
+ORPHANED: Final = Removal(Effect.LEFT, "Argo CD no longer syncs it")
+"""The object's Application or region is removed or renamed, or moves to another cluster."""
 
 
 CRD: Final = "CustomResourceDefinition.apiextensions.k8s.io"
 POSTGRESQL: Final = "Cluster.postgresql.cnpg.io"
 REDIS: Final = "RedisCluster.redis.redis.opstreelabs.in"
 REGION: Final = "NovaCronRegion.novacron.io"
-WORKLOADS: Final = ("DaemonSet.apps", "Deployment.apps", "StatefulSet.apps", "Rollout.argoproj.io")
 APPLICATION: Final = "Application.argoproj.io"
 APPLICATIONS: Final = (APPLICATION, "ApplicationSet.argoproj.io")
 NETWORK_POLICY: Final = "NetworkPolicy.networking.k8s.io"
 PROJECT: Final = "AppProject.argoproj.io"
+ROLES: Final = ("ClusterRole.rbac.authorization.k8s.io", "Role.rbac.authorization.k8s.io")
+BINDINGS: Final = ("RoleBinding.rbac.authorization.k8s.io", "ClusterRoleBinding.rbac.authorization.k8s.io")
 _KINDS_WITH_VOLUMES: Final = ("PersistentVolumeClaim", "StatefulSet.apps", POSTGRESQL, REDIS)
 
 _NOT_CONFIGURATION: Final = ("ConfigMap", CRD, "Secret")
@@ -145,17 +131,12 @@ class ObjectReview:
     """Equal for the objects that one Argo CD Application syncs; "" if the Application is unknown."""
     region_objects: RegionObjects = field(default_factory=RegionObjects, compare=False)
     """The objects that the same region has after the change."""
-    no_longer_synced: bool = False
-    """Whether Argo CD stops syncing the object to this cluster, because its layer is empty or its region was
-    removed, renamed or moved to another cluster."""
     applied_manually: bool = False
     """Whether an administrator applies it, usually with `novacron connect`."""
     is_optional: bool = False
     """Whether it is in `argocd/install/optional/`, which `novacron connect` does not apply."""
     client_side_apply: bool = False
     """Whether its Application is known not to use server-side apply."""
-    unprunable: bool = False
-    """Whether Argo CD loses its permission to prune the object in the same change that removes the object."""
     built_in: bool = False
     """Whether one of NovaCron's own components generates it."""
     exists_in_other_region: Callable[[], bool] = field(default=lambda: False, compare=False)
@@ -175,11 +156,11 @@ class ObjectReview:
     taken_over_from: str = ""
     """The hand-written Application that rendered `old`, if the change adds the object to a fleet."""
     removal: Removal | None = None
-    """The outcome of a removal, if the sync policy of the user's own Application decides it."""
+    """Set if the object is removed."""
     sync_note: SyncNote | None = None
     rotated_fields: frozenset[KeyPath] = frozenset()
     """The fields that get a new random value."""
-    known_risks: tuple[Risk, ...] = ()
+    known_risks: tuple[Finding, ...] = ()
     """The risks that follow from other files of the repository, which the rules cannot see."""
 
     @property
@@ -194,11 +175,9 @@ class ObjectReview:
             id(self.old),
             id(self.new),
             bool(self.application),
-            self.no_longer_synced,
             self.applied_manually,
             self.is_optional,
             self.client_side_apply,
-            self.unprunable,
             self.built_in,
             self.layers,
             self.new_application,
@@ -249,6 +228,10 @@ class ObjectReview:
         return self.old is not None and self.new is not None
 
     @property
+    def no_longer_synced(self) -> bool:
+        return self.removal is ORPHANED
+
+    @property
     def moves(self) -> bool:
         """Whether the region moves to another cluster, or takes over the cluster of another region."""
         return bool(self.other_cluster or self.previous_region)
@@ -287,10 +270,12 @@ class Verdict:
     effect: Effect
     detail: str
     """Details of the effect, such as how many pods restart at a time."""
+    controller_restarts: bool = False
+    """Whether the object's controller restarts its pods after the patch."""
     changes: tuple[Change, ...]
-    risks: tuple[Risk, ...] = ()
-    causes: tuple[str, ...] = ()
-    """Every source line that contributed, as `file:line:column: path`, or a cause outside the fleet."""
+    risks: tuple[Finding, ...] = ()
+    causes: tuple[Cause | str, ...] = ()
+    """Every source line that contributed. A text names a whole file, or a cause outside the fleet."""
     argocd_clusters: tuple[str, ...] = ()
     """The names of these clusters in Argo CD, in the same order; "" for Argo CD itself."""
     files: tuple[str, ...] = ()
@@ -319,14 +304,21 @@ class Verdict:
         return tuple(f"{region} (cluster {cluster})" for region, cluster in pairs)
 
     @property
-    def severity(self) -> int:
-        """The severity of its worst risk, or 0."""
-        return max((risk.severity for risk in self.risks), default=0)
+    def severity(self) -> Severity:
+        """The severity of its worst risk."""
+        return max((risk.severity for risk in self.risks), default=Severity.IGNORE)
 
-    def with_risks(self, risks: Iterable[Risk]) -> Verdict:
+    def with_risks(self, risks: Iterable[Finding]) -> Verdict:
         """Return the verdict with further risks, the most severe first."""
-        merged = tuple(sorted((*self.risks, *risks), key=lambda risk: -risk.severity))
+        merged = tuple(sorted((*self.risks, *risks), key=lambda risk: risk.severity, reverse=True))
         return self if merged == self.risks else replace(self, risks=merged)
+
+    @cached_property
+    def image_changes(self) -> list[tuple[Image | None, Image | None]]:
+        """The old and the new image of each container or chart whose image differs."""
+        if self.changes and all(change.steps[:1] == ("metadata",) for change in self.changes):
+            return []
+        return list(image_changes(configuration(self.old), configuration(self.new)))
 
     @cached_property
     def diff(self) -> tuple[Line, ...]:
@@ -353,6 +345,8 @@ class NotEvaluated:
     """Why the effects are unknown, as a clause without a final period."""
     remedy: str
     """What to do about it, as a clause without a final period."""
+    needs_fetch: bool = False
+    """Whether the cache lacks a remote source."""
 
 
 class FileState(StrEnum):
@@ -375,6 +369,9 @@ class ChangedFile:
     is_manifest: bool = False
     """Whether it has objects, or is a kustomization or a part of a chart."""
     is_template: bool = False
+    has_same_output: bool = False
+    """Whether it is a template whose output was compared, and does not change."""
+    is_excluded_by_settings: bool = False
 
     @property
     def is_unsynced_manifest(self) -> bool:
@@ -397,7 +394,7 @@ class Report:
     chart_updates: Sequence[ChartUpdate] = ()
     other_files: Sequence[OtherFile] = ()
     not_evaluated: Sequence[NotEvaluated] = ()
-    risks: Sequence[Risk] = ()
+    risks: Sequence[Finding] = ()
     """The risks of the whole change, which belong to no single object."""
     base: str = "BASE"
     """The commit that the working tree was compared with."""
@@ -411,6 +408,14 @@ class Report:
     """Lines for the settings file, with which more of the change could be evaluated."""
     location_noun: str = "Region"
     """What the clusters of the verdicts are called."""
+
+    def extended(self, *parts: Report) -> Report:
+        """Return the report with the entries of other reports. It still describes the same comparison."""
+        merged: dict[str, Any] = {}
+        for name in (each.name for each in fields(self) if each.default == ()):
+            merged[name] = [entry for report in (self, *parts) for entry in getattr(report, name)]
+        settings = "".join(report.suggested_settings for report in (self, *parts))
+        return replace(self, **merged, suggested_settings=settings)
 
     def fails(self, min_severity: Severity) -> bool:
         """Return whether `--fail-on` with this severity rejects the change."""

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache
+from itertools import chain
 from typing import Any, NamedTuple
 
 from charts_py.contract.accessors import value_at
@@ -42,14 +43,24 @@ class RegionObjects:
         self.of_kind = cache(read)
         self._by_target: dict[tuple[str, str], dict[str, list[Manifest]]] = {}
 
+    @classmethod
+    def of(cls, manifests: Iterable[Manifest], **options: Any) -> RegionObjects:
+        """Return a region whose objects are already in memory."""
+        by_kind = group_by(manifests, lambda manifest: manifest["kind"])
+        return cls(lambda kind: by_kind.get(kind, ()), by_kind.keys, **options)
+
+    def all(self) -> Iterator[Manifest]:
+        """This reads the whole region."""
+        return chain.from_iterable(map(self.of_kind, self.kinds()))
+
     def referring(self, kind: str, field: str, namespace: Any, name: Any) -> Sequence[Manifest]:
         """Return the objects of a kind in a namespace whose reference at `field` has this name."""
 
         def target(manifest: Manifest) -> str:
             # The keys are text, because an invalid manifest can have a list in place of a name.
             referred_name = value_at(manifest, *field.split("."), "name")
-            return repr((value_at(manifest, "metadata", "namespace"), referred_name))
+            return repr((value_at(manifest, "metadata", "namespace") or "", referred_name))
 
         if (kind, field) not in self._by_target:
             self._by_target[kind, field] = group_by(self.of_kind(kind), target)
-        return self._by_target[kind, field].get(repr((namespace, name)), ())
+        return self._by_target[kind, field].get(repr((namespace or "", name)), ())

@@ -2,7 +2,8 @@
 
 import pytest
 
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.finding import Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.fleet.files import review_files
 from charts_py.review.model import Effect
 from tests.fakes.manifest_changes import lookup
@@ -63,7 +64,7 @@ HARMLESS = [
 
 @pytest.mark.parametrize(("rule", "kind", "old", "new"), RISKY)
 def test_risky_change_is_reported(rule, kind, old, new):
-    assert rule in {risk.rule.id for risk in verdict(kind, old, new).risks}
+    assert rule in {risk.rule for risk in verdict(kind, old, new).risks}
 
 
 @pytest.mark.parametrize(("kind", "old", "new"), HARMLESS)
@@ -99,3 +100,12 @@ def test_new_image_of_a_job_is_refused_unless_argo_cd_recreates_the_job(name, va
 
 def test_object_with_prune_false_stays_in_the_cluster():
     assert verdict("Namespace", annotated(OPTIONS, "Prune=false"), None).effect is Effect.LEFT
+
+
+@pytest.mark.parametrize(
+    ("kind", "body"), [("Job", annotated(HOOK, "PreSync")), ("Cluster", annotated(OPTIONS, "Prune=false"))]
+)
+def test_unchanged_object_that_is_never_pruned_can_move_to_another_application(kind, body):
+    """Argo CD skips hooks in `getSyncTasks`, and objects with Prune=false in `pruneObject`."""
+    files = [changed_file(kind, body, None), changed_file(kind, None, body, layer="app")]
+    assert review_files(files, lookup) == []

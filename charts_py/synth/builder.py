@@ -14,6 +14,7 @@ from charts_py.causes.app_sources import AppSource, source_of
 from charts_py.causes.attribution import PlacedObject, app_sources, charts_of, with_app_cause
 from charts_py.charts.manifests import HelmCall, synthesize
 from charts_py.charts.region import ArgoCdChart, RegionApp, empty_app, rules_of
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
@@ -39,8 +40,6 @@ from charts_py.synth.team_backups import with_team_backups
 from charts_py.synth.user_app import AppOutput, UserApp
 from charts_py.synth.volume_policy import with_final_volume_policy
 from charts_py.validation.checks.custom_rules import custom_findings
-from charts_py.validation.checks.rule import Problem
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas.check import SchemaCheck
 
 _SWITCH_INTERVAL_SECONDS: Final = 0.0002
@@ -66,9 +65,9 @@ class BuildResult:
     charts: Mapping[ObjectId, str] = field(default_factory=dict)
     """The value of `Finding.chart` for each object that has one."""
     unpinned_releases: Sequence[str] = ()
-    app_warnings: Sequence[str] = ()
+    app_warnings: Sequence[Finding] = ()
     helm_calls: Sequence[HelmCall] = ()
-    ignored_dependencies: Sequence[Problem] = ()
+    ignored_dependencies: Sequence[Finding] = ()
     application_dependencies: frozenset[tuple[str, str]] = frozenset()
     """Each Application that depends on another one, with that Application."""
     sources: Sequence[AppSource] = ()

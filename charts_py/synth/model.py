@@ -9,17 +9,17 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from charts_py.contract.waivers import utc_today
+from charts_py.synth.run_warnings import RunWarnings
 
 if TYPE_CHECKING:
     from charts_py.charts.manifests import HelmCall
+    from charts_py.contract.finding import Finding
     from charts_py.contract.settings.waiver import Waiver
-    from charts_py.fleet.problem import Problem
     from charts_py.output.write_plan import Difference, WritePlan
-    from charts_py.validation.finding import Finding
 
-PlanReviewer = Callable[[Path, Sequence["WritePlan"]], list[str]]
+PlanReviewer = Callable[[Path, Sequence["WritePlan"]], list["Finding"]]
 """Returns warnings about the files that a run is about to write in a repository."""
-HelmReviewer = Callable[[Path, Sequence["HelmCall"], Sequence["Waiver"]], list[str]]
+HelmReviewer = Callable[[Path, Sequence["HelmCall"], Sequence["Waiver"]], list["Finding"]]
 """Returns warnings about the values of the app's Helm releases."""
 
 
@@ -60,14 +60,14 @@ class SynthResult:
     """Whether the findings prevented all writes. Findings about environments other than the requested one do
     not.
     """
-    unusable: list[Problem] = field(default_factory=list)
+    unusable: list[Finding] = field(default_factory=list)
     """The problems in the fleet files of environments other than the requested one."""
     differences: list[Difference] = field(default_factory=list)
     """What a normal run would change. Only set with `check_only`."""
     created: list[str] = field(default_factory=list)
     updated: list[str] = field(default_factory=list)
     deleted: list[str] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
+    warnings: RunWarnings = field(default_factory=RunWarnings)
     """Non-fatal problems, such as regions that cannot trust each other, updates that a cluster will reject,
     and data that would be lost or become inaccessible.
     """

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from charts_py.causes.attribution import with_app_cause, with_app_causes
 from charts_py.charts.startup import is_cdk8s_loaded
 from charts_py.contract import names, path_checks
+from charts_py.contract.finding import Finding
 from charts_py.contract.program.workers import parallel_map
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP, GENERATED
@@ -21,7 +22,6 @@ from charts_py.synth.progress import Progress
 from charts_py.synth.second_build import SecondBuild
 from charts_py.validation.checks import registry, severity, synced_objects
 from charts_py.validation.checks.memo import Memo
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas.check import SchemaCheck
 
 if TYPE_CHECKING:
@@ -156,15 +156,13 @@ def region_findings(
         *registry.check_file_count(region.path, len(built.manifests), list(built.objects)),
     ]
     findings = [finding for finding in findings if not _is_about_custom_rule(finding, built)]
-    for problem in built.ignored_dependencies:
-        findings.append(Finding(registry.DEPENDENCY_IGNORED, region.path, *problem))
+    for ignored in built.ignored_dependencies:
+        findings.append(replace(ignored, rule=registry.DEPENDENCY_IGNORED, cluster=region.path))
     findings = [replace(finding, chart=built.charts.get(finding.object, "")) for finding in findings]
     own_objects = user_objects(region) | built.created
     if findings and region.runtime and not _has_core_workloads(built):
         findings = [
-            finding
-            if finding.object in own_objects
-            else replace(finding, message=f"{finding.message} {_NO_RUNTIME}")
+            finding if finding.object in own_objects else finding.with_remark(_NO_RUNTIME)
             for finding in findings
         ]
     return severity.assign_severity(findings, region.checks, own_objects)

@@ -11,12 +11,13 @@ from charts_py.causes.attribution import with_app_cause
 from charts_py.contract import names
 from charts_py.contract.argocd.objects import is_crd
 from charts_py.contract.external import ExternalObject
+from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import GENERATED
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.merge import setting_path
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError
 from charts_py.fleet.shared_clusters import HubRegion, hub_clusters, missing_add_ons
 from charts_py.generated_files.git_tree import WorkingTree
 from charts_py.resources.additions import user_objects
@@ -27,7 +28,6 @@ from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from charts_py.resources.prerequisites.externals import externals
 from charts_py.validation.checks import registry, severity
 from charts_py.validation.checks.rules.uniqueness import duplicate_object
-from charts_py.validation.finding import Finding
 from charts_py.validation.schemas.check import RULE, RULE_MISSING, SchemaCheck
 
 if TYPE_CHECKING:
@@ -129,12 +129,12 @@ def _duplicates(region: Region, own: set[ObjectId], neighbors: NeighborObjects) 
         duplicates |= own.intersection(map(ObjectId.of, manifests))
 
     for identity in sorted(duplicates):
-        yield Finding(duplicate_object.id, region.path, identity, "", message)
+        yield Finding(duplicate_object.id, message, cluster=region.path, object=identity)
 
 
 def check_shared_add_ons(sources: Sequence[FleetSource]) -> None:
     """Raise FleetError if a shared cluster would get an add-on twice, or lacks one that another one needs."""
-    problems: list[Problem] = []
+    problems: list[Finding] = []
     for members in hub_clusters(sources).values():
         if len(members) == 1:
             continue
@@ -149,14 +149,14 @@ def check_shared_add_ons(sources: Sequence[FleetSource]) -> None:
         raise FleetError(problems)
 
 
-def _repeated_add_ons(members: Sequence[HubRegion]) -> Iterator[Problem]:
+def _repeated_add_ons(members: Sequence[HubRegion]) -> Iterator[Finding]:
     owners: dict[str, HubRegion] = {}
     for member in members:
         for key in installed_add_ons(member.region):
             owner = owners.setdefault(key, member)
             if owner is member:
                 continue
-            first = _add_on_problem(owner, key, "")
+            first = _add_on_problem(owner, key, "").location
             message = (
                 f"{owner.region.path} ({first.file}:{first.line}) also installs {key} in cluster "
                 f"{owner.region.cluster}; remove it from one of the environments, or set `managed: false`"
@@ -164,7 +164,7 @@ def _repeated_add_ons(members: Sequence[HubRegion]) -> Iterator[Problem]:
             yield _add_on_problem(member, key, message)
 
 
-def _add_on_problem(member: HubRegion, key: str, message: str) -> Problem:
+def _add_on_problem(member: HubRegion, key: str, message: str) -> Finding:
     file, region = member
     path = setting_path(file.root, region.position, ("addOns", key))
     if file.root.find(path) is None:  # The runtime's add-ons need not be listed.

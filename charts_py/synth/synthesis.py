@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import replace
@@ -11,6 +12,7 @@ from typing import Final
 from charts_py.causes.findings import with_causes
 from charts_py.causes.fleet_overrides import FleetOverrides
 from charts_py.contract import path_checks
+from charts_py.contract.finding import SYNTH_WARNING, Finding, Severity, synth_warning
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP, ARGOCD, GENERATED, HELM_RECORD_SUFFIX
 from charts_py.contract.settings.environment import Environment
@@ -20,7 +22,7 @@ from charts_py.fleet.copied_values import copied_value_warnings
 from charts_py.fleet.databases.problems import database_warnings
 from charts_py.fleet.empty_keys import empty_key_warnings
 from charts_py.fleet.generation_rules import generation_problems
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError
 from charts_py.fleet.read import read_for_environment, read_sources
 from charts_py.generated_files.override_change import validation_date
 from charts_py.inputs.git import path_in_git_repository
@@ -30,6 +32,7 @@ from charts_py.output.write_plan import Difference, WritePlan
 from charts_py.output.writer import apply_plans, find_output_dirs, plan_all_writes
 from charts_py.resources.versions import unsupported_charts
 from charts_py.synth.app_error import AppError
+from charts_py.synth.app_record import record_app_run
 from charts_py.synth.cache import (
     record_up_to_date,
     record_warning_history,
@@ -38,7 +41,7 @@ from charts_py.synth.cache import (
     written_files,
 )
 from charts_py.synth.cdk8s_config import skipped_validation_warnings
-from charts_py.synth.committed import Committed, read_committed, with_applied_accounts
+from charts_py.synth.committed import Committed, read_committed
 from charts_py.synth.editor_schema import create_editor_schema, update_editor_schema
 from charts_py.synth.fleet_build import Tree, build_tree
 from charts_py.synth.ignored_files import find_ignored, ignored_warning
@@ -55,7 +58,6 @@ from charts_py.synth.shared_clusters import check_shared_add_ons, shares_a_clust
 from charts_py.synth.team_image_warnings import team_image_warnings
 from charts_py.synth.unpinned_charts import unpinned_chart_warnings
 from charts_py.validation.checks.waivers import expiry_warnings, tolerated_expiries
-from charts_py.validation.finding import Finding
 from charts_py.validation.warnings import find_images, has_self_signed_agents, image_warnings, store_facts
 
 
@@ -68,6 +70,8 @@ def run_pipeline(
     helm_reviewer: HelmReviewer | None,
 ) -> SynthResult:
     """Run all steps. The caller holds the repository's lock, and may have started cdk8s."""
+    # A watch session keeps modules from earlier runs, so only a single run can vouch for every file.
+    started_ns = time.time_ns() if session is None else None
     # First, because the fleet files might use keys that only the newer version knows.
     generator_version.refuse_downgrade(request.root)
     create_editor_schema(request.root)
@@ -76,11 +80,7 @@ def run_pipeline(
     sources, unusable = _read_supported(fleet, request.environment)
     check_shared_add_ons(sources)
     environments = [_with_argocd_folder(file.environment, request.root) for file in sources]
-    committed = Committed()
-    if branches := {each.argocd.revision for each in environments if each.argocd.mode != "none"}:
-        committed = read_committed(request.root, branches, forget_removed=request.forget_removed)
-    regions = [region for environment in environments for region in environment.regions]
-    committed = with_applied_accounts(committed, request.root, regions, forget_removed=request.forget_removed)
+    committed = read_committed(request.root, environments, forget_removed=request.forget_removed)
 
     installation_warnings = pin_warnings(request.root)
     wait_for_cdk8s()
@@ -111,7 +111,7 @@ def run_pipeline(
     outcome.blocked = any(blocks(finding, request.environment) for finding in tree.findings)
 
     selected_warnings = [finding for finding in tree.warnings if blocks(finding, request.environment)]
-    warnings = RunWarnings(
+    outcome.warnings = warnings = RunWarnings(
         skipped_steps=[
             *(tolerated_expiries(environments, request.today) if waiver_date != request.today else ()),
             *installation_warnings,
@@ -119,10 +119,13 @@ def run_pipeline(
             *skipped_validation_warnings(request.root),
         ],
         findings=traced(selected_warnings),
+        known=warning_history(request.root),
     )
     if not outcome.blocked:
-        if _write_tree(request, progress, tree, outcome, warnings, reviewer):
+        if _write_tree(request, progress, tree, outcome, reviewer):
             record_up_to_date(request.root)
+            if started_ns and not warnings.skipped_steps and path_checks.is_file(request.root / APP):
+                record_app_run(request.root, started_ns)
         if helm_reviewer and tree.helm_calls:
             waivers = [waiver for environment in environments for waiver in environment.waivers]
             warnings.fleet = helm_reviewer(request.root, tree.helm_calls, waivers)
@@ -130,12 +133,10 @@ def run_pipeline(
         images = find_images(_selected_files(tree, request.environment))
         warnings.images = image_warnings(images, [each.source.file for each in sources])
 
-    previous = warning_history(request.root)
-    outcome.warnings = warnings.all() if request.all_warnings else warnings.summary(previous)
     if not (outcome.blocked or request.check_only):
         # A run for one environment cannot tell whether the warnings of the others are fixed.
-        retained = previous if request.environment else {}
-        record_warning_history(request.root, {**retained, **warnings.history(previous)})
+        retained = warnings.known if request.environment else frozenset()
+        record_warning_history(request.root, retained | warnings.digests())
     return outcome
 
 
@@ -148,7 +149,7 @@ def _with_argocd_folder(environment: Environment, root: Path) -> Environment:
 
 def _read_supported(
     fleet: Path, environment: str | None
-) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
+) -> tuple[tuple[FleetSource, ...], tuple[Finding, ...]]:
     """Return the environments that can be generated, and the problems of the others.
 
     Only a run for one environment tolerates problems, and only in the others.
@@ -171,9 +172,9 @@ def _build(
     committed: Committed,
     overrides: Overrides,
     session: BuildSession,
-) -> tuple[Tree, list[Problem]]:
+) -> tuple[Tree, list[Finding]]:
     """Build the tree. With `--environment`, leave out any other environment whose app or override fails."""
-    problems: list[Problem] = []
+    problems: list[Finding] = []
     while True:
         try:
             return build_tree(
@@ -201,13 +202,13 @@ def _write_tree(
     progress: Progress,
     tree: Tree,
     outcome: SynthResult,
-    warnings: RunWarnings,
     reviewer: PlanReviewer | None,
 ) -> bool:
     """Write the manifests, or only compare them with `check_only`, and record the changes in `outcome`.
 
     Return whether the files on disk now match the whole fleet.
     """
+    warnings = outcome.warnings
     all_plans = _plan_writes(request, progress, tree)
     all_valid = not outcome.findings and not outcome.unusable
     plans = select_plans(all_plans, request.environment, all_valid=all_valid)
@@ -282,7 +283,7 @@ def _existing_units(root: Path) -> set[str]:
     return {unit for name in environments for unit in find_output_dirs(root, f"{GENERATED}/{name}")}
 
 
-def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree) -> list[str]:
+def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree) -> list[Finding]:
     """Return warnings about fleet files that are valid but may cause problems later."""
 
     def files(region: Region) -> Mapping[str, bytes]:
@@ -310,12 +311,12 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         *database_warnings(sources),
         *team_image_warnings(request.root / "fleet", sources, tree.units),
     ]
-    lines = unpinned_chart_warnings(request.root, tree.unpinned_releases)
-    lines += [warning for build in tree.builds.values() for warning in build.app_warnings]
-    lines += [problem.headline() for problem in problems]
+    warnings = unpinned_chart_warnings(request.root, tree.unpinned_releases)
+    warnings += [warning for build in tree.builds.values() for warning in build.app_warnings]
+    warnings += [replace(each, rule=SYNTH_WARNING, severity=Severity.WARNING) for each in problems]
     for source in sources:
-        lines += expiry_warnings(source.environment, request.today)
-    return lines
+        warnings += expiry_warnings(source.environment, request.today)
+    return warnings
 
 
 def _selected_files(tree: Tree, environment: str | None) -> Iterator[bytes]:
@@ -323,11 +324,11 @@ def _selected_files(tree: Tree, environment: str | None) -> Iterator[bytes]:
     return (text for unit in units for text in tree.units[unit].values())
 
 
-_HELM_RECORDS_DELETED: Final = (
+_HELM_RECORDS_DELETED: Final = synth_warning(
     "synth deleted the .helm files in which NovaCron 3.5.0 recorded your Helm values. The Git history may "
     'hold credentials from them. See "Find credentials in .helm files" in the guide to custom constructs.'
 )
-ARGOCD_NOT_UPDATED: Final = (
+ARGOCD_NOT_UPDATED: Final = synth_warning(
     "argocd/ was not updated, because it is generated from all environments and another one is invalid or "
     "out of date. If this change adds a region or a kind, Argo CD syncs it only after you run novacron "
     "synth without --environment."

@@ -122,3 +122,27 @@ def test_patch_is_an_error_only_if_it_is_deployed_as_an_object(repository, path,
 
     repository.write({**kustomization("used.yaml"), path: None, "out/shop/used.yaml": patch})
     assert repository.run("validate", "out")[0] == 1
+
+
+@pytest.mark.parametrize(("namespace", "warnings"), [("shop", 0), ("shpo", 1)])
+def test_namespace_that_a_guessed_cluster_uses_exists(repository, namespace, warnings):
+    before = {f"out/{cluster}/web.yaml": deployment(namespace="shop") for cluster in ("eu", "us")}
+    report = repository.diff(before, {"out/api.yaml": deployment(name="api", namespace=namespace)})
+    assert len(risks(report, "finding-introduced")) == warnings
+
+
+def test_renamed_directory_of_applications_stays_the_same_cluster(repository):
+    def environment(name, directory):
+        root = application(directory, name="root")
+        shop = application(f"out/{name}")
+        for each in (root, shop):
+            each["spec"]["destination"] = {"name": "in-cluster", "namespace": "shop"}
+        return {
+            f"root-{name}.yaml": root,
+            f"{directory}/shop.yaml": shop,
+            f"out/{name}/web.yaml": deployment(),
+        }
+
+    before = {**environment("dev", "apps/development"), **environment("prod", "apps/production")}
+    report = repository.diff(before, {"apps/development/shop.yaml": None, **environment("dev", "apps/dev")})
+    assert report["verdicts"] == []

@@ -91,7 +91,7 @@ def test_invalid_or_misplaced_file_blocks_its_environment(fleet, path, text, mes
 def test_invalid_file_of_another_environment_does_not_block(fleet):
     write(fleet, STAGING, "web: [\n")
     _, problems = read_for_environment(fleet.root / "fleet", "production")
-    assert [problem.file.endswith(STAGING) for problem in problems] == [True]
+    assert [problem.location.file.endswith(STAGING) for problem in problems] == [True]
 
 
 def test_promotion_of_one_namespace_changes_only_its_file(fleet):
@@ -239,7 +239,7 @@ def test_synth_warns_about_a_discarded_tag_and_about_a_patched_image(two_regions
     lines = novacron_output(two_regions, "synth").splitlines()
     discarded, patched = (line for line in lines if "fleet/images" in line)
     assert f"production.yaml:2:10: web.image: this overrides {WEB}:1.5.0 in " in discarded
-    assert "fleet/manifests/_all/web.yaml:1." in discarded
+    assert "fleet/manifests/_all/web.yaml:1)" in discarded
     assert f"shop/web runs {WEB}:1.4.3 in production/west" in patched
 
 

@@ -93,6 +93,15 @@ def test_application_that_keeps_only_a_hook_is_emptied(fleet):
     assert risks(fleet.report(code=1)) == {"danger application-emptied ConfigMap"}
 
 
+def test_emptied_application_without_allow_empty_leaves_its_objects(fleet):
+    """Argo CD's `autoSync` skips a sync that would prune everything. Only synth adds allowEmpty."""
+    git(fleet.root, "rm", "-rq", "generated/lab/west/app/payments")
+    (verdict,) = fleet.report(code=0)["verdicts"]
+    assert (verdict["object"], verdict["effect"]) == ("ConfigMap payments/ledger", "left in the cluster")
+    assert "without allowEmpty" in verdict["detail"]
+    assert verdict["risks"] == []
+
+
 def test_team_that_enters_the_namespace_of_another_team_gains_rights(fleet):
     fleet.set_objects(shop=[SETTINGS, PRICES, UNINSTALL, manifest("ConfigMap", "spy", namespace="payments")])
     report = fleet.report(code=1)
@@ -167,6 +176,16 @@ def test_fleet_with_an_app_passes_only_after_a_successful_check(fleet):
     assert fleet.report(code=1)["not_evaluated"][0]["file"] == "fleet/app/main.py"
     assert risks(fleet.report("--synth-check", "failure", code=1)) == {"danger manifests-outdated"}
     assert not fleet.report("--synth-check", "success", code=0)["not_evaluated"]
+
+
+def test_app_is_evaluated_from_a_run_of_synth_until_the_next_edit(fleet):
+    app = "from charts_py import RegionApp\n\ndef build(region):\n    return RegionApp(region)\n"
+    fleet.write({"fleet/app/main.py": app})
+    novacron_output(fleet, "synth")
+    assert not fleet.report(code=0)["not_evaluated"]
+
+    fleet.write({"fleet/app/main.py": f"{app}# edited\n"})
+    assert fleet.report(code=1)["not_evaluated"][0]["file"] == "fleet/app/main.py"
 
 
 def test_fleet_edit_without_synth_fails_the_check(fleet):

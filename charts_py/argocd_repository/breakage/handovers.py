@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Iterable, Sequence, Set
 
 from charts_py.application_sets.placeholders import has_placeholder
 from charts_py.argocd_repository.step3_applications.applications import DiscoveredApplication
@@ -10,15 +10,15 @@ from charts_py.argocd_repository.step5_objects.cluster_roots import roots_by_nam
 from charts_py.argocd_repository.step5_objects.placement import OFTEN_REPEATED, PlacedManifest
 from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.argocd.objects import sync_phases
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.region import Region
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.renderers.random_marks import RANDOM
 from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.breakage.server_side import server_side_risks
-from charts_py.review.model import Risk
 
 
-def handover_refusals(old: PlacedManifest | None, new: PlacedManifest | None) -> list[Risk]:
+def handover_refusals(old: PlacedManifest | None, new: PlacedManifest | None) -> list[Finding]:
     if old is None or new is None or old.application is None or new.application is None:
         return []
     if old.application.name == new.application.name:
@@ -28,18 +28,28 @@ def handover_refusals(old: PlacedManifest | None, new: PlacedManifest | None) ->
     return server_side_risks([new.manifest], ValidationContext(schema_version=Region.kubernetes))
 
 
-def sharing_risks(old: Sequence[PlacedManifest], new: Sequence[PlacedManifest]) -> list[Risk]:
+def sharing_groups(objects: Iterable[Sequence[PlacedManifest]]) -> set[frozenset[Hashable]]:
+    """Return each group of Applications that sync the same object, given the definitions of each object."""
+    repeated = [each for each in objects if len(each) > 1 and each[0].identity.kind not in OFTEN_REPEATED]
+    return {_group(_owners(definitions)) for definitions in repeated}
+
+
+def sharing_risks(
+    old: Sequence[PlacedManifest], new: Sequence[PlacedManifest], old_groups: Set[frozenset[Hashable]]
+) -> list[Finding]:
     """Report an object that gains a further owner, given all its definitions in each revision."""
     owners = _owners(new)
     if len(owners) < 2 or len(owners) <= len(_owners(old)):
         return []
+    if not old and _group(owners) in old_groups:
+        return []  # They overlapped before, so each new object of their common source would repeat the risk.
     first = new[0]
     name = str(first.key)
     if "generateName" in first.manifest["metadata"] or RANDOM in name or has_placeholder(name):
         return []  # The real names can differ.
 
     fix = "change its name or namespace, or keep it in only one Application"
-    severity = None
+    severity = Severity.DANGER
     if first.identity.kind in OFTEN_REPEATED and all(each.manifest == first.manifest for each in new):
         severity = Severity.WARNING
 
@@ -51,7 +61,7 @@ def sharing_risks(old: Sequence[PlacedManifest], new: Sequence[PlacedManifest]) 
 
     names = " and ".join(sorted(owner.name for owner in owners))
     consequence = f"the Applications {names} each sync it, so one can overwrite or prune it for the other"
-    return [Risk(RiskRule.OBJECT_SHARED, consequence, fix, severity)]
+    return [Finding(RiskRule.OBJECT_SHARED, consequence, fix, severity=severity)]
 
 
 def _owners(definitions: Sequence[PlacedManifest]) -> list[DiscoveredApplication]:
@@ -60,3 +70,7 @@ def _owners(definitions: Sequence[PlacedManifest]) -> list[DiscoveredApplication
         if placed.application is not None and sync_phases(placed.manifest):
             owners[placed.application.identity] = placed.application
     return list(owners.values())
+
+
+def _group(owners: Iterable[DiscoveredApplication]) -> frozenset[Hashable]:
+    return frozenset(owner.identity for owner in owners)

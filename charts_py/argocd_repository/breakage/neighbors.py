@@ -12,9 +12,12 @@ from charts_py.argocd_repository.breakage.source_search import SourceSearch
 from charts_py.argocd_repository.step4_sources.targets import Target
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.contract.grouping import group_by
+from charts_py.contract.manifest import qualified_kind
 from charts_py.contract.program.wording import join_truncated
+from charts_py.review.breakage.findings import kinds_without_schema
 from charts_py.review.breakage.triggers import needs_validation
-from charts_py.review.model import ObjectReview
+from charts_py.review.connections.routes import gateway_namespaces
+from charts_py.review.model import CRD, ObjectReview
 
 MAX_RENDERED_SOURCES: Final = 60
 """Two cores render this many small charts in about five seconds."""
@@ -33,10 +36,16 @@ class Neighbors:
         self._visited: set[Target] = set()
         self._failed: set[str] = set()
         self._over_limit: set[str] = set()
+        self._without_schema: set[str] = set()
         self.objects: Final[dict[str, list[PlacedManifest]]] = defaultdict(list)
         """By cluster."""
         self.unread_namespaces: Final[dict[str, set[str]]] = defaultdict(set)
         """By cluster, the namespaces of the needed sources that were not rendered."""
+        self._failed_namespaces: dict[str, set[str]] = defaultdict(set)
+
+    def over_limit_namespaces(self, cluster: str) -> set[str]:
+        """Return the namespaces that are unread only because of `MAX_RENDERED_SOURCES`."""
+        return self.unread_namespaces[cluster] - self._failed_namespaces[cluster]
 
     def load(self, reviews: Iterable[ObjectReview], known_objects: Sequence[PlacedManifest]) -> None:
         relevant = list(filter(needs_validation, reviews))
@@ -49,9 +58,17 @@ class Neighbors:
             )
 
         self._searches = self._untouched_sources()
-        if not self._searches:
-            return
+        if self._searches:
+            self._render_related(relevant, known_objects)
 
+        for cluster, changed in group_by(relevant, lambda review: review.cluster).items():
+            placed = [each for each in (*known_objects, *self.objects[cluster]) if each.cluster == cluster]
+            crds = [each.manifest for each in placed if qualified_kind(each.identity) == CRD]
+            self._without_schema |= kinds_without_schema([each.new for each in changed if each.new], crds)
+
+    def _render_related(
+        self, relevant: Sequence[ObjectReview], known_objects: Sequence[PlacedManifest]
+    ) -> None:
         direct: list[tuple[str, SourceQuery]] = []
         for review in relevant:
             direct += [(review.cluster, query) for query in queries.queries_for(review)]
@@ -73,6 +90,9 @@ class Neighbors:
         if self._failed:
             names = join_truncated(sorted(self._failed), _MAX_LISTED)
             yield f"{start}, which could not be rendered: {names}."
+        if self._without_schema:
+            kinds = join_truncated(sorted(self._without_schema), _MAX_LISTED)
+            yield f"Git has no CRD for these changed kinds, so their fields were not validated: {kinds}."
 
     def _untouched_sources(self) -> dict[str, SourceSearch]:
         # The comparison also has the sources of a changed Application that could not be rendered.
@@ -102,6 +122,9 @@ class Neighbors:
             client = placed.identity.namespace
             if not client:
                 continue
+            if (placed.cluster, client) in isolated:
+                for namespace in sorted(gateway_namespaces(placed.manifest)):
+                    yield placed.cluster, SourceQuery(namespace=namespace, words=("kind: Namespace",))
             for server in sorted(queries.namespaces_in_host_names(placed.manifest)):
                 if (placed.cluster, client) in isolated:
                     yield placed.cluster, SourceQuery(namespace=server)
@@ -128,18 +151,21 @@ class Neighbors:
         self._visited.update(selected)
         for target in selected[room:]:
             self._over_limit.add(target.request.application)
-            self._mark_unread(target)
+            self._mark_unread(target, has_failed=False)
 
         targets = selected[:room]
         self._revision.reader.load(targets)
         for target in targets:
             if self._revision.reader.output(target).error is not None:
                 self._failed.add(target.request.application)
-                self._mark_unread(target)
+                self._mark_unread(target, has_failed=True)
 
         for placed in self._placement.place_untouched(targets):
             self.objects[placed.cluster].append(placed)
 
-    def _mark_unread(self, target: Target) -> None:
+    def _mark_unread(self, target: Target, *, has_failed: bool) -> None:
         cluster = self._cluster_of(target)
-        self.unread_namespaces[cluster] |= self._searches[cluster].namespaces(target)
+        namespaces = self._searches[cluster].namespaces(target)
+        self.unread_namespaces[cluster] |= namespaces
+        if has_failed:
+            self._failed_namespaces[cluster] |= namespaces

@@ -7,14 +7,18 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from charts_py.contract.accessors import text
+from charts_py.contract.accessors import entries, string_map, text, texts
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.workload_kinds import AUTOSCALER_KINDS
 from charts_py.review.breakage.findings import named_references
 from charts_py.review.breakage.triggers import can_change_references
 from charts_py.review.model import APPLICATIONS, CRD, PROJECT, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.rules.connections import can_affect_connections
+from charts_py.validation.checks.pods import pod_template
+from charts_py.validation.checks.route_backends import GATEWAY_GROUP, HTTP_PROXY
+from charts_py.validation.checks.rules.workloads import REQUIRED_AFFINITY
 from charts_py.validation.checks.secret_producers import secret_producers
 
 _CLUSTER_WIDE_POLICIES: Final = (
@@ -81,7 +85,7 @@ def _constraints(review: ObjectReview) -> Iterator[SourceQuery]:
         return
     if not is_built_in(identity.group):
         yield SourceQuery(words=("CustomResourceDefinition", identity.group, identity.kind))
-    if review.is_a(*POD_KINDS, "HorizontalPodAutoscaler.autoscaling"):
+    if review.is_a(*POD_KINDS, *AUTOSCALER_KINDS):
         yield SourceQuery(namespace=identity.namespace, words=("ResourceQuota",))
     if review.old is None and review.is_a("PersistentVolumeClaim"):
         yield SourceQuery(words=("StorageClass", "provisioner"))
@@ -109,16 +113,38 @@ def _consumers(review: ObjectReview) -> Iterator[SourceQuery]:
             yield SourceQuery(namespace=namespace, words=(producer.secret.name,))
         if identity.kind in _SHARED_KINDS:
             yield SourceQuery(words=(namespace, identity.name))
-    elif review.new is None:
+    elif review.new is None or (
+        identity.kind == "ClusterSecretStore" and any(review.changed("spec.conditions"))
+    ):
         yield SourceQuery(words=(identity.name,))
 
 
 def _providers(review: ObjectReview) -> Iterator[SourceQuery]:
-    for target in sorted(named_references(review.new) - named_references(review.old)):
+    references = named_references(review.new)
+    for target in sorted(references):
+        # Many sources name a Gateway's namespace, but few have its listeners.
+        if target.kind == "Gateway":
+            word = "listeners" if target.group == GATEWAY_GROUP else "servers"
+            yield SourceQuery(namespace=target.namespace, words=(word,))
+    if review.is_a(HTTP_PROXY):
+        yield SourceQuery(words=("includes", review.object.name))
+
+    for target in sorted(references - named_references(review.old)):
+        if target.group == GATEWAY_GROUP and review.old is None:
+            continue
         if target.namespace:
             yield SourceQuery(namespace=target.namespace)
+            # If the namespace has too many sources to render, the likely providers come first.
+            yield SourceQuery(namespace=target.namespace, words=(target.name,))
         else:
             yield SourceQuery(words=(target.kind, target.name))
+
+    pod = pod_template(review.object, review.new or {})
+    for _, term in entries(pod.spec if pod else {}, REQUIRED_AFFINITY):
+        if term.get("namespaces") or "namespaceSelector" in term:
+            yield from (SourceQuery(namespace=name) for name in texts(term, "namespaces"))
+            if values := string_map(term, "labelSelector", "matchLabels").values():
+                yield SourceQuery(words=tuple(values))
 
 
 def _policies(review: ObjectReview) -> Iterator[SourceQuery]:

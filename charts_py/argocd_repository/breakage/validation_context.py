@@ -7,15 +7,14 @@ from collections.abc import Collection, Sequence
 from functools import cache, partial
 
 from charts_py.argocd_repository.revision import RepositoryRevision
+from charts_py.argocd_repository.settings import schema_version
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.contract.external import ExternalObject
-from charts_py.contract.region import Region
-from charts_py.contract.schema.patterns import KUBERNETES
-from charts_py.contract.schema.setting import matches
+from charts_py.contract.finding import Finding
+from charts_py.contract.manifest import ObjectId
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.resources.argocd.applications import CREATE_NAMESPACE
 from charts_py.review.breakage.context import ValidationContext
-from charts_py.validation.finding import Finding
 
 
 def validation_context(
@@ -24,6 +23,7 @@ def validation_context(
     objects: Sequence[PlacedManifest],
     *,
     unread_namespaces: Collection[str],
+    over_limit_namespaces: Collection[str],
     is_whole_change_known: bool,
 ) -> ValidationContext:
     """`objects` are the known objects of the cluster after the change."""
@@ -34,11 +34,6 @@ def validation_context(
     def is_accepted(finding: Finding) -> bool:
         names = str(finding.object), paths.get(finding.object, "")
         return find_waiver(settings.waivers, finding.rule, *names, today=utc_today()) is not None
-
-    version = Region.kubernetes
-    for listed in settings.clusters:
-        if listed.name == cluster and listed.kubernetes and matches(KUBERNETES, listed.kubernetes):
-            version = listed.kubernetes
 
     unsynced = set()
     if revision.applications:
@@ -52,19 +47,24 @@ def validation_context(
     namespaces = sorted(_existing_namespaces(placement, cluster))
     return ValidationContext(
         external=[ExternalObject.create("Namespace", name, "Argo CD", needed=False) for name in namespaces],
-        schema_version=version,
+        schema_version=schema_version(settings.kubernetes_of(cluster)),
         is_accepted=is_accepted,
         unread_namespaces=unread_namespaces,
+        over_limit_namespaces=over_limit_namespaces,
         encrypted_namespaces=encrypted_namespaces,
-        was_in_use=cache(partial(_has_value, placement.revisions[0])),
+        was_in_use=cache(partial(_is_named, placement.revisions[0])),
         unsynced=unsynced,
         is_whole_change_known=is_whole_change_known,
     )
 
 
-def _has_value(revision: RepositoryRevision, value: str) -> bool:
-    pattern = re.compile(rb""": ["']?%b["']?\r?$""" % re.escape(value.encode(errors="replace")), re.MULTILINE)
-    return any(pattern.search(revision.contents.content(path)) for path in revision.claimed & revision.paths)
+def _is_named(revision: RepositoryRevision, target: ObjectId) -> bool:
+    # A namespace often shares its name with a database or an image, so only some keys count.
+    key = rb"""(?:amespace\w*|\bname)["']?""" if target.kind == "Namespace" else b""
+    name = re.escape(target.name.encode(errors="replace"))
+    pattern = re.compile(rb"""%b: ["']?%b["']?\r?$""" % (key, name), re.MULTILINE)
+    deployed = (revision.claimed | revision.loose_paths()) & revision.paths
+    return any(pattern.search(revision.contents.content(path)) for path in deployed)
 
 
 def _existing_namespaces(placement: ClusterPlacement, cluster: str) -> set[str]:

@@ -16,9 +16,9 @@ from charts_py.argocd_repository.step3_applications.expansion import cluster_gen
 from charts_py.argocd_repository.step4_sources.targets import Target
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.argocd_repository.step5_objects.selection import Selection
-from charts_py.argocd_repository.step6_accounting.file_states import IN_SETTINGS, SAME_OUTPUT
 from charts_py.contract.accessors import text
 from charts_py.contract.program.wording import join_truncated
+from charts_py.contract.version_order import version_numbers
 from charts_py.fleet.manifest_file import SUFFIXES
 from charts_py.review.model import ChangedFile
 
@@ -51,6 +51,7 @@ def change_notes(
     definitions = {target.application.definition for target in affected if target.application}
     listings = [
         _pinned_applications(after, changed),
+        _substitute_schemas(after, changed),
         _placeholder_sets(affected),
         _random_fields(after, affected),
         _root_charts(after, affected),
@@ -93,7 +94,7 @@ def guessed_installations(revision: RepositoryRevision, targets: Iterable[Target
 def _file_listings(files: Sequence[ChangedFile]) -> Iterator[_Listing]:
     yield _Listing(
         "The output of these edited templates does not change for the known values and capabilities",
-        [file.path for file in files if file.reason == SAME_OUTPUT],
+        [file.path for file in files if file.has_same_output],
     )
     yield _Listing(
         "No Application in this repository syncs these changed files",
@@ -101,7 +102,7 @@ def _file_listings(files: Sequence[ChangedFile]) -> Iterator[_Listing]:
     )
     yield _Listing(
         f"{settings.FILE} excludes these changed files",
-        [file.path for file in files if file.reason == IN_SETTINGS],
+        [file.path for file in files if file.is_excluded_by_settings],
     )
     yield _wrong_suffixes(file.path for file in files)
 
@@ -114,6 +115,16 @@ def _pinned_applications(revision: RepositoryRevision, changed: Sequence[PlacedM
             if target_revision not in MAIN_BRANCHES and not has_placeholder(target_revision):
                 names.add(f"{application.name} ({target_revision})")
     return _Listing("The change is assumed to reach the targetRevision of these Applications", names)
+
+
+def _substitute_schemas(revision: RepositoryRevision, changed: Sequence[PlacedManifest]) -> _Listing:
+    names = set()
+    for cluster in {placed.cluster for placed in changed}:
+        listed = revision.contents.settings.kubernetes_of(cluster)
+        used = settings.schema_version(listed)
+        if listed and version_numbers(listed)[:2] != version_numbers(used):
+            names.add(f"{cluster} ({used} instead of {listed})")
+    return _Listing("These clusters are validated with the schemas of another Kubernetes version", names)
 
 
 def _placeholder_sets(targets: Iterable[Target]) -> _Listing:

@@ -25,6 +25,7 @@ from charts_py.argocd_repository.step4_sources.possible_inputs import TOOL_INPUT
 from charts_py.argocd_repository.step4_sources.targets import Target, inputs_of
 from charts_py.argocd_repository.step6_accounting import suggestions
 from charts_py.argocd_repository.step6_accounting.failures import (
+    DEFINED_ELSEWHERE,
     LIST_INSTALLATIONS,
     REVIEW_MANUALLY,
     cluster_obstacle,
@@ -111,6 +112,13 @@ def _unrendered_source(revision: RepositoryRevision, target: Target) -> Iterator
     error = revision.reader.output(target).error
     if error is not None and not _has_only_written_sources(revision, target):
         obstacle = render_obstacle(target, error)
+        # An unchanged root can need a file that Git ignores, and would then block every unread file.
+        is_unchanged_root = target.application is None and revision.run.changed_paths.isdisjoint(
+            target.inputs
+        )
+        can_be_excluded = not target.depends_on_installation and target.directory != "."
+        if is_unchanged_root and error.is_broken and can_be_excluded:
+            obstacle = replace(obstacle, suggestion=suggestions.exclusion(target.directory))
         reason = f"the Applications of {revision.file_of(target)} may read the file, but {obstacle.reason}"
         yield UnknownReader(replace(obstacle, reason=reason), sources_at(revision, _ANYWHERE))
 
@@ -260,9 +268,7 @@ def _applications_defined_elsewhere(revision: RepositoryRevision) -> Iterator[Un
     if revision.has_all_applications:
         return
     submodules = revision.contents.snapshot.tree.submodules
-    obstacle = EvaluationGap(
-        reason="the file looks like the input of another tool, and no Application says how it is used",
-        remedy=f"add its Application, or {EXCLUDE_ADVICE}",
-    )
-    if not any(target.application and target.inputs for target in revision.targets):
-        yield UnknownReader(obstacle, lambda path: path in submodules or bool(TOOL_INPUT.fullmatch(path)))
+    if not revision.syncs_itself:
+        yield UnknownReader(
+            DEFINED_ELSEWHERE, lambda path: path in submodules or bool(TOOL_INPUT.fullmatch(path))
+        )

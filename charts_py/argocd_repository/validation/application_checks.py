@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Iterator, Sequence
-from fnmatch import fnmatchcase
+from dataclasses import replace
 from functools import cached_property
 from typing import Final, NamedTuple
 
@@ -16,24 +16,29 @@ from charts_py.argocd_repository.step3_applications.applications import (
     DiscoveredApplication,
 )
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
-from charts_py.contract.accessors import mapping, mappings, text, texts, walk
+from charts_py.contract.accessors import mapping, text
 from charts_py.contract.argocd.objects import sync_phases
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.text_encoding import decode
-from charts_py.review.breakage.substitutions import has_substitution
+from charts_py.review.breakage.substitutions import depends_on_substitution
+from charts_py.validation.argocd_project import allows_application_namespace
 from charts_py.validation.checks import argocd_view, registry
-from charts_py.validation.checks.rule import Rule
 from charts_py.validation.checks.rules import argocd
-from charts_py.validation.finding import Finding
 
 _RULES: Final = (
-    *(argocd.destination_ambiguous, argocd.source_not_allowed),
+    *(argocd.destination_ambiguous, argocd.project_missing, argocd.source_not_allowed),
     *(argocd.destination_not_allowed, argocd.kind_not_allowed),
 )
 """The rules for Argo CD objects that do not enforce conventions of NovaCron's own Applications."""
-
+_EXTENDING_SECRETS: Final = {
+    argocd.source_not_allowed.id: "repo",
+    argocd.destination_not_allowed.id: "cluster",
+    argocd.kind_not_allowed.id: "",
+}
+"""The rules that a global project affects, with the type of Secret that can also extend a project."""
 
 _DEFAULT_PERMISSIONS: Final = {
     "sourceRepos": ["*"],
@@ -50,15 +55,22 @@ class ApplicationFinding(NamedTuple):
     application: DiscoveredApplication
     project: ObjectId | None = None
     """The Application's AppProject, if the repository defines it."""
+    doubt: str = ""
+    """What Argo CD may know that makes the finding void. With a doubt, the finding is only a warning."""
 
 
 class _View(argocd_view.ArgoView):
-    """One Application with its AppProject and its objects."""
+    """One Application with its objects, and the AppProjects that it may mean."""
 
     def __init__(
-        self, application: DiscoveredApplication, project: Manifest | None, objects: Sequence[PlacedManifest]
+        self,
+        application: DiscoveredApplication,
+        projects: Sequence[Manifest],
+        objects: Sequence[PlacedManifest],
     ) -> None:
-        super().__init__({"": [project]} if project else {}, {})
+        # Argo CD creates the default project. If Git has no project at all, they are managed elsewhere.
+        foreign = ["default" if projects else text(application.manifest, "spec", "project")]
+        super().__init__({"": list(map(_with_defaults, projects))}, {}, foreign_projects=foreign)
         self._placed = objects
         entry = argocd_view.Application(
             owner=application.owner,
@@ -110,32 +122,36 @@ class _InstanceChecker:
         self, application: DiscoveredApplication, objects: Sequence[PlacedManifest]
     ) -> Iterator[ApplicationFinding]:
         project = self._project_of(application)
-        view = _View(application, _lenient_project(project, application), objects)
+        candidates = [project] if project else [namesakes[0] for namesakes in self._projects.values()]
+        view = _View(application, [candidate.manifest for candidate in candidates], objects)
 
-        findings = []
+        findings: list[Finding] = []
         for rule in _RULES:
-            for problem in rule.check(view):
-                if rule is argocd.destination_ambiguous or not self._may_be_extended(application, rule):
-                    findings.append(Finding(rule.id, self._instance, *problem))
-        for rule_id, field, message in _problems(application, self._revision, project):
-            findings.append(Finding(rule_id, self._instance, application.owner, field, message))
+            findings += rule.findings(view, self._instance)
+        for finding in _problems(application, self._revision, project):
+            findings.append(replace(finding, cluster=self._instance, object=application.owner))
 
         for finding in findings:
-            if not has_substitution(finding.message.replace(application.name, "", 1)):
+            if not depends_on_substitution(finding, None):
                 placed = self._placed(application.definition)
                 if project is not None and finding.object == project.identity:
                     placed = project
-                yield ApplicationFinding(finding, placed, application, project.identity if project else None)
+                project_id = project.identity if project else None
+                doubt = self._doubt(application, finding.rule)
+                yield ApplicationFinding(finding, placed, application, project_id, doubt)
 
     def repeated_names(self, applications: Sequence[DiscoveredApplication]) -> Iterator[ApplicationFinding]:
         for first, *others in group_by(applications, lambda each: (each.definition, each.name)).values():
             if others:
-                message = (
+                finding = Finding(
+                    registry.APPLICATION_REPEATED,
                     f"it generates the Application {first.name} {len(others) + 1} times, which Argo CD "
-                    "refuses. Make the name in its template unique."
+                    "refuses",
+                    "make the name in its template unique",
+                    cluster=self._instance,
+                    object=first.owner,
+                    field="spec.template.metadata.name",
                 )
-                field = "spec.template.metadata.name"
-                finding = Finding(registry.APPLICATION_REPEATED, self._instance, first.owner, field, message)
                 yield ApplicationFinding(finding, self._placed(first.definition), first)
 
     def _project_of(self, application: DiscoveredApplication) -> PlacedManifest | None:
@@ -158,17 +174,19 @@ class _InstanceChecker:
             document=definition.document,
         )
 
-    def _may_be_extended(self, application: DiscoveredApplication, rule: Rule) -> bool:
-        """Return whether a global project, or a repository or cluster Secret, may grant the permission."""
+    def _doubt(self, application: DiscoveredApplication, rule_id: str) -> str:
+        """Return the global project, or the repository or cluster Secret, that may grant the permission."""
+        if rule_id not in _EXTENDING_SECRETS:
+            return ""
         name = re.escape(text(application.manifest, "spec", "project"))
-        secret_type = {argocd.source_not_allowed: "repo", argocd.destination_not_allowed: "cluster"}.get(rule)
+        secret_type = _EXTENDING_SECRETS[rule_id]
         for document in self._project_extensions:
             if re.search(r"^ *globalProjects:", document, re.MULTILINE):
-                return True
+                return "a global project was not evaluated, and may allow it"
             has_type = secret_type and re.search(rf"secret-type\W+{secret_type}", document)
             if has_type and re.search(rf"\bproject\W+{name}(?![\w-])", document):
-                return True
-        return False
+                return "a Secret of this project was not evaluated, and may allow it"
+        return ""
 
     @cached_property
     def _project_extensions(self) -> list[str]:
@@ -181,58 +199,32 @@ class _InstanceChecker:
 
 def _problems(
     application: DiscoveredApplication, revision: RepositoryRevision, project: PlacedManifest | None
-) -> Iterator[tuple[str, str, str]]:
-    """Yield the rule, the field and the message for a missing directory and for a forbidden namespace."""
+) -> Iterator[Finding]:
+    """Yield the findings about a missing directory and a forbidden namespace, without their object."""
     for path in revision.missing_directories(application):
-        message = f"Application {application.name}: the directory {path} does not exist. Correct the path."
-        yield argocd.path_missing.id, f"{_spec_field(application)}.source.path", message
+        problem = f"Application {application.name}: the directory {path} does not exist"
+        field = f"{_spec_field(application)}.source.path"
+        yield Finding(argocd.path_missing.id, problem, "correct the path", field=field, missing=path)
     namespace = application.owner.namespace
     name = text(application.manifest, "spec", "project")
     # An AppProject is always in the namespace of Argo CD, where every Application is allowed.
     if not namespace or project is None or project.identity.namespace in ("", namespace):
         return
-    patterns = texts(project.manifest, "spec", "sourceNamespaces")
-    is_regex = any(pattern.startswith("/") for pattern in patterns)
-    if not is_regex and not any(fnmatchcase(namespace, pattern) for pattern in patterns):
-        message = (
+    if not allows_application_namespace(mapping(project.manifest, "spec"), namespace):
+        yield Finding(
+            registry.APPLICATION_NAMESPACE,
             f"project {name} does not allow Applications in the namespace {namespace}, so Argo CD does not "
-            "sync it. Add the namespace to the project's sourceNamespaces."
+            "sync it",
+            "add the namespace to the project's sourceNamespaces",
+            field="metadata.namespace",
+            rejected=(name, namespace),
         )
-        yield registry.APPLICATION_NAMESPACE, "metadata.namespace", message
 
 
-def _has_complex_patterns(project: Manifest) -> bool:
-    """Return whether a project uses negation or alternatives, which the rules do not evaluate."""
-    patterns = walk(project, "spec.sourceRepos[] spec.destinations[].name|namespace|server")
-    return any(isinstance(pattern, str) and ("!" in pattern or "{" in pattern) for _, pattern in patterns)
-
-
-def _lenient_project(project: PlacedManifest | None, application: DiscoveredApplication) -> Manifest | None:
-    """Widen a project for what only Argo CD knows: the name that belongs to a server, and equivalent URLs."""
-    if project is None or _has_complex_patterns(project.manifest):
-        return None
-
-    spec = dict(mapping(project.manifest, "spec"))
-    if project.identity.name == "default":
-        spec = {**_DEFAULT_PERMISSIONS, **spec}
-    spec["destinations"] = [{"name": "*", "server": "*", **entry} for entry in mappings(spec, "destinations")]
-
-    patterns = texts(spec, "sourceRepos")
-    equivalent = []
-    for source in application.sources:
-        url = text(source, "repoURL")
-        if url not in patterns and any(fnmatchcase(_normalized(url), _normalized(each)) for each in patterns):
-            equivalent.append(url)
-    spec["sourceRepos"] = [*patterns, *equivalent]
-    return {**project.manifest, "spec": spec}
-
-
-def _normalized(url: str) -> str:
-    """Follow `NormalizeGitURL` of Argo CD."""
-    url = url.strip().lower().removesuffix(".git")
-    if "@" in url and "://" not in url:
-        url = url.replace(":", "/", 1)
-    return url.removeprefix("ssh://")
+def _with_defaults(project: Manifest) -> Manifest:
+    if text(project, "metadata", "name") != "default":
+        return project
+    return {**project, "spec": {**_DEFAULT_PERMISSIONS, **mapping(project, "spec")}}
 
 
 def _spec_field(application: DiscoveredApplication) -> str:

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from charts_py.contract.external import ExternalObject
+    from charts_py.contract.finding import Finding
     from charts_py.contract.manifest import ObjectId
-    from charts_py.validation.finding import Finding
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -24,10 +24,12 @@ class ValidationContext:
     """Returns whether the user has waived or ignored a finding."""
     unread_namespaces: Collection[str] = ()
     """The namespaces that may have further objects, from sources that were not rendered."""
+    over_limit_namespaces: Collection[str] = ()
+    """The unread namespaces whose sources were omitted only to save time."""
     encrypted_namespaces: Collection[str] = ()
     """The namespaces that may have further Secrets, from files that were not decrypted."""
-    was_in_use: Callable[[str], bool] = lambda name: False
-    """Returns whether a deployed file already had a name as a value before the change."""
+    was_in_use: Callable[[ObjectId], bool] = lambda target: False
+    """Returns whether a deployed file already had the name of an object as a value before the change."""
     unsynced: Collection[ObjectId] = ()
     """The objects that are only assumed to be deployed."""
     is_whole_change_known: bool = True

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Final, NamedTuple
 
-from charts_py.contract.accessors import text
+from charts_py.contract.accessors import text, value_at_field
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.external import ExternalObject
+from charts_py.contract.finding import Finding
 from charts_py.contract.kinds import is_built_in
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.region import Region
 from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.cluster_change import ClusterChange
@@ -20,8 +21,8 @@ from charts_py.review.model import CRD, Effect, ObjectReview
 from charts_py.validation.checks import registry
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.memo import Memo
-from charts_py.validation.checks.rule import Rule, RuleSeverity
-from charts_py.validation.finding import Finding
+from charts_py.validation.checks.refusals import unserved_kind
+from charts_py.validation.checks.rule import Rule, RuleSeverity, violation
 from charts_py.validation.schemas import bundled
 from charts_py.validation.schemas.check import RULE_MISSING, SchemaCheck
 from charts_py.validation.schemas.structural import SchemaError
@@ -30,13 +31,11 @@ _OTHER_FAULTS: Final = frozenset(
     {
         *("namespace-missing", "service-account-missing", "priority-class-missing", "runtime-class-missing"),
         *("probe-port-missing", "quota-too-small", "secret-made-twice", "scale-target-shared", "pdb-overlap"),
-        "route-backend-missing",
+        *("route-listener-missing", "route-backend-missing"),
         "annotation-issuer-missing",
     }
 )
-_USUALLY_HARMLESS: Final = frozenset(
-    {"affinity-selects-nothing", "stateful-set-service-missing", "backup-namespace-missing"}
-)
+_USUALLY_HARMLESS: Final = frozenset({"stateful-set-service-missing", "backup-namespace-missing"})
 
 
 def _finds_faults(rule: Rule) -> bool:
@@ -50,7 +49,6 @@ RULES: Final = {rule.id: rule for rule in registry.RULES if _finds_faults(rule)}
 
 _LIST_INDEX: Final = re.compile(r"\[\d+\]")
 _KUSTOMIZE_HASH: Final = re.compile(r"-[245-9bcdfghkmt]{10}\b")
-_ALTERNATIVES: Final = re.compile(r" \(available: [^)]*\)|; (it declares|it has|the declared ports) .*")
 
 Objects = Mapping[ObjectId, Manifest]
 
@@ -68,26 +66,35 @@ class Fault:
     """A finding that can be recognized in another revision."""
 
     finding: Finding
-    target: ObjectId | None = None
-    """The missing object, if the finding is about a reference by name."""
+    manifest: Manifest | None = field(compare=False)
+    """The finding's object."""
+
+    @property
+    def target(self) -> ObjectId | None:
+        """The missing object, if the finding is about a reference by name."""
+        return None if self.finding.missing else self.finding.target
 
     @property
     def place(self) -> Place:
         return Place(self.finding.rule, self.finding.object, _LIST_INDEX.sub("[]", self.finding.field))
 
     @property
-    def key(self) -> tuple[Place, str]:
-        """Equal for the same fault, even if its message lists other alternatives or totals."""
-        if self.finding.rule == "quota-too-small":
-            return self.place, ""
-        message = _ALTERNATIVES.sub("", self.finding.message)
-        if self.target is None:
-            message = _KUSTOMIZE_HASH.sub("", message)
-        return self.place, message
+    def key(self) -> Hashable:
+        """Equal for the same fault, even if it has other candidates or totals."""
+        finding = self.finding
+        if self.target is not None or finding.rule == "quota-too-small":
+            return self.place, self.target
+        if finding.missing:
+            return self.place, _KUSTOMIZE_HASH.sub("", f"{finding.target} {finding.missing}")
+
+        # An edit elsewhere in a rejected section or list does not make the fault a new one.
+        value = value_at_field(self.manifest, finding.field)
+        scalar = "" if isinstance(value, dict | list) else repr(value)
+        return self.place, finding.defect, finding.rejected, scalar
 
 
 class RevisionView(ClusterView):
-    """The objects of one revision. It remembers which object each message reports as missing."""
+    """The objects of one revision."""
 
     def __init__(
         self,
@@ -100,17 +107,16 @@ class RevisionView(ClusterView):
         super().__init__(
             list(objects.items()), undefined, kubernetes or Region.kubernetes, memo, in_fleet=False
         )
-        self._targets: dict[str, ObjectId] = {}
 
-    def missing_message(self, target: ObjectId) -> str:
-        message = f"no manifest creates {target}."
-        self._targets[message] = target
-        return message
+    def missing_object(self, owner: ObjectId, field: str, target: ObjectId) -> Finding:
+        """Omit the candidates, which take long to find. Most missing objects are never reported."""
+        return violation(owner, field, f"no manifest creates {target}", target=target)
 
     def faults(self, rules: Iterable[Rule]) -> Iterator[Fault]:
-        for rule in rules:
-            for owner, field, message in rule.check(self):
-                yield Fault(Finding(rule.id, "", owner, field, message), self._targets.get(message))
+        return (self.fault(finding) for rule in rules for finding in rule.findings(self))
+
+    def fault(self, finding: Finding) -> Fault:
+        return Fault(finding, self.by_id.get(finding.object))
 
 
 def named_references(manifest: Manifest | None) -> set[ObjectId]:
@@ -131,7 +137,7 @@ class ValidatedChange:
         """The objects that the sync creates, updates or deletes."""
         self._left_behind: set[ObjectId] = set()
 
-        after = _applied_objects(cluster)
+        after = {ObjectId.of(each): each for each in cluster.region_objects.all() if argo.sync_phases(each)}
         before = dict(after)
         for review in cluster.all_changed():
             self._add(review, cluster.effect(review.object), before, after)
@@ -181,7 +187,7 @@ class ValidatedChange:
             rule for rule in RULES.values() if rule.per_object
         )
 
-        yield from map(Fault, self._schema_findings(view))
+        yield from map(view.fault, self._schema_findings(view))
 
     def _schema_findings(self, view: RevisionView) -> Iterator[Finding]:
         """Check the changed objects, and the objects whose CRD changes."""
@@ -200,17 +206,16 @@ class ValidatedChange:
 def check_schemas(
     objects: Objects, crds: Sequence[Manifest], context: ValidationContext
 ) -> Iterator[Finding]:
-    if context.schema_version and not context.synth_checks_schemas:
-        yield from _check_all_fields(objects, crds, context.schema_version)
-
-
-def _check_all_fields(objects: Objects, crds: Sequence[Manifest], version: str) -> Iterator[Finding]:
+    version = context.schema_version
+    if not version or context.synth_checks_schemas:
+        return
     try:
         manifests = _schema_check().drop_unset_nulls(version, [*crds, *objects.values()])
         findings = _schema_check().run("", version, manifests)
     except SchemaError as error:
-        message = f"its fields were not validated, because {error}. Correct the CRD."
-        yield from (Finding(RULE_MISSING, "", identity, "kind", message) for identity in objects)
+        problem = f"its fields were not validated, because {error}"
+        for identity in objects:
+            yield Finding(RULE_MISSING, problem, "correct the CRD", object=identity, field="kind")
         return
 
     for finding in findings:
@@ -219,10 +224,8 @@ def _check_all_fields(objects: Objects, crds: Sequence[Manifest], version: str) 
             continue
         if finding.rule != RULE_MISSING:
             yield finding
-        elif is_built_in(identity.group) or identity.group == "extensions":
-            kind = f"{objects[identity]['apiVersion']} {identity.kind}"
-            message = f"Kubernetes {version} does not serve {kind}. Correct apiVersion and kind."
-            yield replace(finding, field="apiVersion", message=message)
+        elif unserved := unserved_kind(finding, objects[identity], version):
+            yield replace(unserved, field="apiVersion")
         else:
             yield from _check_metadata(identity, objects[identity], version)
 
@@ -230,8 +233,21 @@ def _check_all_fields(objects: Objects, crds: Sequence[Manifest], version: str) 
 def _check_metadata(identity: ObjectId, manifest: Manifest, version: str) -> Iterator[Finding]:
     """Check an object without a schema. The `metadata` of every kind has the same fields as a ConfigMap's."""
     stand_in = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": manifest["metadata"]}
-    for finding in _schema_check().run("", version, _schema_check().drop_unset_nulls(version, [stand_in])):
-        yield replace(finding, object=identity, message=finding.message.replace("v1 ConfigMap", "ObjectMeta"))
+    manifests = _schema_check().drop_unset_nulls(version, [stand_in])
+    for finding in _schema_check().run("", version, manifests, schema_name="ObjectMeta"):
+        yield replace(finding, object=identity)
+
+
+def kinds_without_schema(manifests: Iterable[Manifest], crds: Iterable[Manifest]) -> set[str]:
+    """Return the custom kinds of which `check_schemas` can validate only the metadata."""
+    defined = {(text(crd, "spec", "group"), text(crd, "spec", "names", "kind")) for crd in crds}
+    samples = {}
+    for manifest in manifests:
+        identity = ObjectId.of(manifest)
+        if not is_built_in(identity.group) and (identity.group, identity.kind) not in defined:
+            samples[manifest["apiVersion"], identity.kind] = manifest
+    findings = _schema_check().run("", Region.kubernetes, samples.values()) if samples else []
+    return {qualified_kind(finding.object) for finding in findings if finding.rule == RULE_MISSING}
 
 
 def crds_by_kind(view: ClusterView) -> dict[tuple[str, str], ObjectId]:
@@ -240,15 +256,6 @@ def crds_by_kind(view: ClusterView) -> dict[tuple[str, str], ObjectId]:
     for identity, crd in view.of_kinds(CRD):
         crds[text(crd, "spec", "group"), text(crd, "spec", "names", "kind")] = identity
     return crds
-
-
-def _applied_objects(cluster: ClusterChange) -> dict[ObjectId, Manifest]:
-    objects = {}
-    for kind in cluster.region_objects.kinds():
-        for manifest in cluster.region_objects.of_kind(kind):
-            if argo.sync_phases(manifest):
-                objects[ObjectId.of(manifest)] = manifest
-    return objects
 
 
 @cache

@@ -7,18 +7,26 @@ from dataclasses import replace
 from typing import Final
 
 from charts_py.contract.accessors import mapping, walk
+from charts_py.contract.finding import Defect, Finding, Severity
 from charts_py.contract.kinds import is_built_in, is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import pluralize
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.breakage.controllers import may_create, text_values
 from charts_py.review.breakage.culprits import CulpritFinder
 from charts_py.review.breakage.findings import Fault, ValidatedChange, crds_by_kind, named_references
-from charts_py.review.breakage.substitutions import has_substitution
-from charts_py.review.model import ObjectReview, Risk
-from charts_py.validation.checks.refusals import REFUSAL_RULES, is_about_port_number, is_refusal
-from charts_py.validation.finding import Finding
-from charts_py.validation.schemas.check import RULE, RULE_MISSING, is_about_type
+from charts_py.review.breakage.substitutions import depends_on_substitution, has_substitution
+from charts_py.review.model import ObjectReview
+from charts_py.validation.checks.pods import embedded_pod_template
+from charts_py.validation.checks.refusals import (
+    REFUSAL_RULES,
+    has_no_candidates,
+    is_about_port_number,
+    is_refusal,
+)
+from charts_py.validation.checks.rules.rbac import role_subject_missing
+from charts_py.validation.checks.rules.workloads import REQUIRED_AFFINITY, affinity_selects_nothing
+from charts_py.validation.schemas.check import RULE, RULE_MISSING
 
 _CONFLICTS: Final = ("quota-too-small", "secret-made-twice", "scale-target-shared", "pdb-overlap")
 _KEY_RULES: Final = ("config-map-key-missing", "secret-key-missing")
@@ -34,14 +42,14 @@ _OFTEN_OUTSIDE_GIT: Final = (
     "custom-resource-undefined",
 )
 """These references usually lead to the cluster's own components, so they count only once they break."""
+_UNREAD_DOUBT: Final = "a source that was not rendered may provide it"
 _MAX_RISKS_PER_OBJECT: Final = 5
-_SENTENCE_END: Final = re.compile(r"\. (?=[A-Z])")
 
 
-def risks_by_culprit(change: ValidatedChange) -> dict[ObjectId, list[Risk]]:
+def risks_by_culprit(change: ValidatedChange) -> dict[ObjectId, list[Finding]]:
     culprits = CulpritFinder(change)
     rater = _Rater(change, culprits)
-    risks: dict[ObjectId, list[Risk]] = {}
+    risks: dict[ObjectId, list[Finding]] = {}
     for fault in change.new_faults():
         culprit = change.changed[culprits.culprit(fault)]
         risk = rater.rate(fault, culprit)
@@ -50,35 +58,33 @@ def risks_by_culprit(change: ValidatedChange) -> dict[ObjectId, list[Risk]]:
     return {identity: most_severe(all_risks) for identity, all_risks in risks.items()}
 
 
-def most_severe(risks: list[Risk]) -> list[Risk]:
+def most_severe(risks: list[Finding]) -> list[Finding]:
     """Keep a comment short when one object breaks many others, and say how many risks are omitted."""
-    ordered = sorted(dict.fromkeys(risks), key=lambda risk: -risk.severity)
+    ordered = sorted(dict.fromkeys(risks), key=lambda risk: risk.severity, reverse=True)
     shown = ordered[:_MAX_RISKS_PER_OBJECT]
     omitted = ordered[_MAX_RISKS_PER_OBJECT:]
     for rule in dict.fromkeys(risk.rule for risk in omitted):
         similar = [risk for risk in omitted if risk.rule is rule]
         consequence = f"it causes {pluralize(len(similar), 'more finding')}"
         shown.append(
-            replace(similar[0], consequence=consequence, fix="fix the findings above, and compare again")
+            replace(similar[0], problem=consequence, fix="fix the findings above, and compare again")
         )
     return shown
 
 
-def finding_risk(rule: RiskRule, finding: Finding, culprit: ObjectId, subject: str = "") -> Risk:
+def finding_risk(rule: RiskRule, finding: Finding, culprit: ObjectId, subject: str = "") -> Finding:
     """Word a finding as a risk of the object that causes it."""
-    problem, *advice = _SENTENCE_END.split(finding.message.removesuffix("."))
+    problem = finding.problem.rstrip(".")
     subject = subject or _subject(finding, culprit)
 
     if finding.object != culprit and rule is RiskRule.REFERENCE_BROKEN:
         fix = "keep what that object refers to, or update or remove that object in the same change"
-    elif advice:
-        fix = advice[0][0].lower() + advice[0][1:]
     else:
-        fix = "correct the manifest"
+        fix = finding.fix or "correct the manifest"
 
     if finding.rule != RULE:  # A schema's message already names the schema.
         problem += f" ({finding.rule})"
-    return Risk(rule, f"{subject}: {problem}", fix)
+    return Finding(rule, f"{subject}: {problem}", fix)
 
 
 def _subject(finding: Finding, culprit: ObjectId) -> str:
@@ -115,9 +121,11 @@ class _Rater:
         self._failed_before = {fault.place for fault in change.old_faults}
         self._missing_before = {fault.target for fault in change.old_faults}
 
-    def rate(self, fault: Fault, culprit: ObjectReview) -> Risk | None:
+    def rate(self, fault: Fault, culprit: ObjectReview) -> Finding | None:
         finding = fault.finding
         if _is_expected(finding, culprit) or self._has_unknown_value(fault):
+            return None
+        if finding.rule == affinity_selects_nothing.id and REQUIRED_AFFINITY not in fault.place.field:
             return None
 
         if finding.rule in _CONFLICTS:
@@ -131,19 +139,16 @@ class _Rater:
             return self._new_reference(fault, culprit)
 
         if finding.object in self._context.unsynced or culprit.object in self._context.unsynced:
-            return replace(risk, reduced_severity=Severity.WARNING)
+            return replace(risk, severity=Severity.WARNING)
         return risk
 
     def _has_unknown_value(self, fault: Fault) -> bool:
         finding = fault.finding
         manifest = self._change.after.by_id[finding.object]
-        if has_substitution(finding.object.name) or has_substitution(
-            finding.message.partition("(available")[0]
-        ):
+        if has_substitution(finding.object.name) or depends_on_substitution(finding, manifest):
             return True
         if finding.rule != RULE:
             return False
-        # The message of a schema finding hides the values of a Secret.
         is_secret = finding.object.kind == "Secret"
         return is_sops_encrypted(manifest) or (is_secret and has_substitution(str(manifest)))
 
@@ -158,7 +163,7 @@ class _Rater:
         has_crd = (owner.group, owner.kind) in self._change.after.derived(crds_by_kind)
         if finding.rule in (RULE, "namespace-not-given") and not is_built_in(owner.group) and not has_crd:
             # The cluster's version of the CRD may have other fields and values, but a field keeps its type.
-            return is_about_type(finding)
+            return finding.defect is Defect.WRONG_TYPE
 
         review = self._change.changed.get(owner)
         is_server_side = review is not None and bool(review.application) and not review.client_side_apply
@@ -179,19 +184,13 @@ class _Rater:
 
     def _contradicts_its_target(self, finding: Finding) -> bool:
         """Return whether a pod reads a key that an object in Git lacks, although it lists all of its keys."""
-        if finding.rule not in _KEY_RULES or "(available" not in finding.message:
+        if finding.rule not in _KEY_RULES or not finding.candidates:
             return False
         if finding.field.endswith(".subPath"):
             return False  # The pod still starts, and may never read that file.
 
         # Programs often add keys to a plain Secret, as Argo CD does to argocd-secret.
-        for identity, _ in self._change.after.of_kinds("Secret"):
-            if (
-                identity.namespace == finding.object.namespace
-                and f"Secret {identity.name} " in finding.message
-            ):
-                return False
-        return True
+        return finding.rule != "secret-key-missing" or finding.target not in self._change.after.by_id
 
     def _is_retargeted(self, fault: Fault, culprit: ObjectReview) -> bool:
         """Return whether a reference to an object in Git is replaced by one to an unknown name."""
@@ -209,16 +208,14 @@ class _Rater:
         dropped = named_references(culprit.old) - named_references(culprit.new)
         return any(old.kind == target.kind and old in self._change.before.by_id for old in dropped)
 
-    def _broken_reference(self, fault: Fault, culprit: ObjectReview) -> Risk:
+    def _broken_reference(self, fault: Fault, culprit: ObjectReview) -> Finding:
         finding = fault.finding
         risk = finding_risk(RiskRule.REFERENCE_BROKEN, finding, culprit.object)
         doubt = self._doubt(fault, culprit)
         if doubt:
-            return replace(
-                risk, consequence=f"{risk.consequence}, but {doubt}", reduced_severity=Severity.WARNING
-            )
+            return replace(risk, problem=f"{risk.problem}, but {doubt}", severity=Severity.WARNING)
         if _STOPS_NOTHING.fullmatch(finding.rule) or is_about_port_number(finding):
-            return replace(risk, reduced_severity=Severity.WARNING)
+            return replace(risk, severity=Severity.WARNING)
         return risk
 
     def _doubt(self, fault: Fault, culprit: ObjectReview) -> str:
@@ -226,11 +223,13 @@ class _Rater:
         if not self._context.is_whole_change_known:
             return "a part of this change was not evaluated"
         if fault.finding.object == culprit.object and self._may_be_unread(fault):
-            return "a source that was not rendered may provide it"
+            return _UNREAD_DOUBT
 
-        spec = mapping(self._change.after.by_id[fault.finding.object], "spec")
-        if spec.get("suspend") is True:
+        manifest = self._change.after.by_id[fault.finding.object]
+        if mapping(manifest, "spec").get("suspend") is True:
             return "that workload is suspended"
+        if embedded_pod_template(fault.finding.object, manifest):
+            return f"the controller of the {fault.finding.object.kind} may provide it"
 
         producer = self._culprits.old_producers.get(fault.target) if fault.target else None
         if producer is not None and producer.outlives_creator:
@@ -268,25 +267,40 @@ class _Rater:
         ]
         return min(creators, default=None)
 
-    def _new_reference(self, fault: Fault, culprit: ObjectReview) -> Risk | None:
+    def _new_reference(self, fault: Fault, culprit: ObjectReview) -> Finding | None:
         """Rate a reference that never resolved in Git."""
         finding = fault.finding
         target = fault.target
-        if finding.rule in _OFTEN_OUTSIDE_GIT or is_about_port_number(finding):
+        if finding.rule in _OFTEN_OUTSIDE_GIT or has_no_candidates(finding):
             return None
+        if namesake := self._account_elsewhere(fault):
+            risk = finding_risk(RiskRule.FINDING_INTRODUCED, finding, culprit.object)
+            return replace(risk, fix=f"correct the subject's namespace if you mean {namesake}")
         if target is not None and target in self._missing_before:
             return None  # Other objects already rely on it, so it is managed outside Git.
-        if target is not None and not target.namespace and self._context.was_in_use(target.name):
+        if target is not None and not target.namespace and self._context.was_in_use(target):
             return None
-        if self._may_be_unread(fault) or self._possible_creator(fault, culprit):
+        if self._possible_creator(fault, culprit):
             return None
 
         risk = finding_risk(RiskRule.FINDING_INTRODUCED, finding, culprit.object)
+        if self._may_be_unread(fault):
+            # A limit on our own work must not hide a finding.
+            if (target or finding.object).namespace not in self._context.over_limit_namespaces:
+                return None
+            risk = replace(risk, problem=f"{risk.problem}, but {_UNREAD_DOUBT}")
         if target is None:
             return risk
         suggestion = self._change.after.suggestion(target)
         fix = f"make sure that it exists in the cluster, or correct the name{suggestion}"
         return replace(risk, fix=fix)
+
+    def _account_elsewhere(self, fault: Fault) -> ObjectId | None:
+        """Return a ServiceAccount with the name of a missing subject. Bindings are often copied unchanged."""
+        if fault.finding.rule != role_subject_missing.id or fault.target is None:
+            return None
+        accounts = (identity for identity, _ in self._change.after.of_kinds("ServiceAccount"))
+        return min((account for account in accounts if account.name == fault.target.name), default=None)
 
 
 def _count_values(manifest: Manifest | None, fault: Fault) -> int:

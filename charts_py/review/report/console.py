@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Final
 
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.terminal import escape_line
 from charts_py.contract.program.wording import join_truncated, pluralize
-from charts_py.contract.risks import Severity
-from charts_py.review.model import Effect, Report, Risk
+from charts_py.review.model import Effect, Report
 from charts_py.review.report import grouping
 from charts_py.review.report.formats import (
     SETTINGS_ADVICE,
@@ -90,7 +90,7 @@ def _entry(entry: grouping.Entry, limit: int | None) -> Iterator[StyledLine]:
     if entry.hides_secrets:
         notes.append(f"secret values are hidden; they are in {entry.first.files[0]}")
     if entry.causes:
-        notes.append(f"cause: {join_truncated(entry.causes, limit and 10)}")
+        notes.append(f"cause: {join_truncated(list(map(str, entry.causes)), limit and 10)}")
     yield from (_line(f"    {note}") for note in notes)
     yield from _diff(entry.diff)
 
@@ -107,10 +107,13 @@ def _routine(entries: Iterable[grouping.Entry]) -> Iterator[StyledLine]:
         region_list = join_truncated(grouping.regions(entry.verdicts), _MAX_NAMES)
         outcome = f"{effect} ({detail})" if detail else effect
         yield _line(f"{pluralize(entry.count, entry.noun)}: {outcome} in {region_list}", _BOLD)
-        if entry.first.no_longer_synced:
+        objects = grouping.objects(entry.verdicts)
+        if len(objects) <= _MAX_LISTED and not entry.first.no_longer_synced:
+            yield from (_line(f"    {name}") for name in objects)
+        else:
             yield _line(f"    {join_truncated(entry.kinds, _MAX_LISTED)}")
         if entry.causes:
-            yield _line(f"    cause: {join_truncated(entry.causes, _MAX_NAMES)}")
+            yield _line(f"    cause: {join_truncated(list(map(str, entry.causes)), _MAX_NAMES)}")
         yield from (("", f"    {_RUN_FULL}"), _BLANK)
 
 
@@ -147,8 +150,8 @@ def _settings(report: Report) -> Iterator[StyledLine]:
         yield _BLANK
 
 
-def _risk_line(risk: Risk) -> StyledLine:
-    text = f"{_LABELS[risk.severity]}: {risk.rule.id}: {risk.consequence}; {risk.fix}"
+def _risk_line(risk: Finding) -> StyledLine:
+    text = f"{_LABELS[risk.severity]}: {risk.rule}: {risk.problem}; {risk.fix}"
     return _line(text, _SEVERITY_STYLES[risk.severity])
 
 
@@ -169,7 +172,7 @@ def _overview(report: Report, limit: int | None) -> Iterator[StyledLine]:
     for (name, detail), group in group_by(refused, lambda each: (each.object, each.detail)).items():
         region_list = join_truncated(grouping.regions(group), limit)
         yield _line(f"REFUSED: {name} in {region_list}: {detail}", _SEVERITY_STYLES[Severity.DANGER])
-    for risk, group in grouping.risks(report.verdicts).items():
+    for risk, group in grouping.risks(report.verdicts, full=limit is None).items():
         yield _risk_line(risk)
         region_list = join_truncated(grouping.regions(group), limit)
         yield _line(f"    {join_truncated(grouping.objects(group), limit)} in {region_list}")

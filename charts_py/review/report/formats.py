@@ -5,24 +5,21 @@ from __future__ import annotations
 import json
 import shlex
 from collections import Counter
-from collections.abc import Iterator, Sequence
-from dataclasses import asdict
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+from charts_py.contract.finding import Cause, Finding, Severity
 from charts_py.contract.grouping import group_by
-from charts_py.contract.program.terminal import escape_line
-from charts_py.contract.program.wording import join_truncated, pluralize
+from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import REVIEW_SETTINGS
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.model import (
-    CONTROLLER_RESTART,
     ChangedFile,
     Effect,
     FileState,
     OtherFile,
     Report,
-    Risk,
     Verdict,
 )
 from charts_py.review.report.suggested_waivers import suggested_waivers
@@ -35,17 +32,24 @@ _TEMPLATE: Final = Path(__file__).with_name("page.html")
 
 def summary(report: Report) -> str:
     """Return one line with the number of objects for each effect, and of unevaluated files."""
-    if not report.not_evaluated:
-        return _object_totals(report)
-    files = pluralize(len({entry.file for entry in report.not_evaluated}), "file")
-    if not report.verdicts:
-        return f"{files} not evaluated, so the effects of this change are unknown"
-    return f"{_object_totals(report)}; {files} not evaluated"
+    clauses = []
+    if any(risk.rule is RiskRule.OBJECT_REFUSED for risk in report.risks):
+        clauses.append("the change breaks a source")
+    if report.verdicts or not (clauses or report.not_evaluated):
+        clauses.append(_object_totals(report))
+    if report.not_evaluated:
+        files = pluralize(len({entry.file for entry in report.not_evaluated}), "file")
+        consequence = "" if clauses else ", so the effects of this change are unknown"
+        clauses.append(f"{files} not evaluated{consequence}")
+    return "; ".join(clauses)
 
 
 def _file_totals(report: Report) -> str:
     """Say why a report has no objects."""
-    if any(risk.rule is RiskRule.NOT_EVALUATED for risk in report.risks):
+    severities = {risk.severity for risk in report.risks if risk.rule is RiskRule.NOT_EVALUATED}
+    if Severity.WARNING in severities:
+        return "the change repairs a source, whose objects are not compared"
+    if severities:
         return "a waived change was not evaluated, so its effects are unknown"
     if not report.other_files:
         return "the generated manifests are unchanged" if report.risks else "nothing changes in the clusters"
@@ -75,9 +79,7 @@ def _object_totals(report: Report) -> str:
     for verdict in report.verdicts:
         effects[verdict.effect.value] += len(verdict.clusters)
     counts = {effect: f"{count} {effect}" for effect, count in effects.items()}
-    restarts = sum(
-        len(verdict.clusters) for verdict in report.verdicts if CONTROLLER_RESTART in verdict.detail
-    )
+    restarts = sum(len(verdict.clusters) for verdict in report.verdicts if verdict.controller_restarts)
     if restarts:
         counts[Effect.PATCHED] += f" ({restarts} then restarted by a controller)"
     listed = ", ".join(counts.values())
@@ -95,8 +97,8 @@ class UnevaluatedGroup(NamedTuple):
 
 
 def unevaluated_groups(report: Report) -> Iterator[UnevaluatedGroup]:
-    # A broken root source leaves all of its remote charts unevaluated, and a long list is truncated.
-    faults_first = sorted(report.not_evaluated, key=lambda entry: "--fetch" in entry.remedy)
+    # A long list is truncated, and most of its entries are usually remote charts.
+    faults_first = sorted(report.not_evaluated, key=lambda entry: entry.needs_fetch)
     groups = group_by(faults_first, lambda entry: (entry.reason, entry.remedy))
     for (reason, remedy), entries in groups.items():
         files = sorted({entry.file for entry in entries})
@@ -117,28 +119,15 @@ def git_command(report: Report) -> str:
     return f"git diff {report.base[:12]} -- {shlex.join(report.directories)}"
 
 
-def warning_lines(verdicts: Sequence[Verdict]) -> list[str]:
-    """Return one line for each rejected update and each dangerous risk. `novacron synth` prints them."""
-    lines = [
-        f"{verdict.object}: {verdict.effect} ({verdict.detail}) in {join_truncated(verdict.locations, 3)}"
-        for verdict in verdicts
-        if verdict.effect is Effect.REFUSED
-    ]
-    lines += [
-        f"{verdict.object} in {', '.join(verdict.locations)}: {risk.consequence}; {risk.fix}"
-        for verdict in verdicts
-        for risk in verdict.risks
-        if risk.severity is Severity.DANGER
-    ]
-    return [escape_line(each) for each in lines]
-
-
 def to_json(report: Report) -> dict[str, Any]:
     """Return the output of `--json`."""
     return {
         "summary": summary(report),
         "notes": list(report.notes),
-        "not_evaluated": [asdict(entry) for entry in report.not_evaluated],
+        "not_evaluated": [
+            {"file": each.file, "application": each.application, "reason": each.reason, "remedy": each.remedy}
+            for each in report.not_evaluated
+        ],
         "risks": [_risk_to_json(risk) for risk in report.risks],
         "verdicts": [_verdict_to_json(verdict) for verdict in report.verdicts],
         "suggested_waivers": [
@@ -172,16 +161,21 @@ def _verdict_to_json(verdict: Verdict) -> dict[str, Any]:
         "manifest": None if verdict.old and verdict.new else verdict.new or verdict.old,
         "diff": "\n".join(map(str, verdict.diff)),
         "risks": [_risk_to_json(risk) for risk in verdict.risks],
-        "cause": next(iter(verdict.causes), None),
-        "causes": list(verdict.causes),
+        "cause": next(map(str, verdict.causes), None),
+        "causes": list(map(str, verdict.causes)),
+        "cause_lines": [
+            {"file": each.file, "line": each.line}
+            for each in verdict.causes
+            if isinstance(each, Cause) and each.line
+        ],
     }
 
 
-def _risk_to_json(risk: Risk) -> dict[str, str]:
+def _risk_to_json(risk: Finding) -> dict[str, str]:
     return {
-        "rule": risk.rule.id,
+        "rule": risk.rule,
         "severity": risk.severity.name.lower(),
-        "consequence": risk.consequence,
+        "consequence": risk.problem,
         "fix": risk.fix,
     }
 

@@ -11,11 +11,12 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.contract.repository import ARGOCD
-from charts_py.contract.risks import Severity
-from charts_py.review.model import Effect, Report, Risk, Verdict
+from charts_py.contract.risks import RISK_DOCS
+from charts_py.review.model import Effect, Report, Verdict
 from charts_py.review.report import grouping
 from charts_py.review.report.formats import (
     SETTINGS_ADVICE,
@@ -45,7 +46,7 @@ _MAX_NAMES: Final = 3
 _MAX_LISTED: Final = 20
 _MAX_OPEN: Final = 6
 """With more entries than this, only the risky ones start expanded."""
-_ICONS: Final = {0: "", Severity.NOTICE: "", Severity.WARNING: "🟠 ", Severity.DANGER: "🔴 "}
+_ICONS: Final = {Severity.IGNORE: "", Severity.NOTICE: "", Severity.WARNING: "🟠 ", Severity.DANGER: "🔴 "}
 _IN_FULL_REPORT: Final = "shown only in the full report"
 _REFUSED_ICON: Final = "⛔ "
 _DIGEST: Final = re.compile(r"(?<=sha256:[0-9a-f]{12})[0-9a-f]{52}")
@@ -83,14 +84,16 @@ def markdown(report: Report, *, full: bool = False, url: str = "") -> str:
     )
     head = [HEADING]
     head.append(f"**{summary(report)[:1].upper()}{summary(report)[1:]}.**")
-    head += [f"{_risk_label(risk)}: {_risk_text(risk)}" for risk in report.risks]
+    by_severity = sorted(report.risks, key=lambda risk: risk.severity, reverse=True)
+    dangers = [_risk_line(risk) for risk in by_severity if risk.severity is Severity.DANGER]
+    remarks = [_risk_line(risk) for risk in by_severity if risk.severity is not Severity.DANGER]
     if report.not_evaluated:
-        head.append(_not_evaluated_section(report, names, space // 4))
+        remarks.append(_not_evaluated_section(report, names, space // 4))
     if report.suggested_settings:
-        head.append(_settings_section(report, space // 8))
+        remarks.append(_settings_section(report, space // 8))
     if report.notes:
-        head.append("\n".join(["> [!NOTE]", *(f"> - {prose(note)}" for note in report.notes)]))
-    space -= _size(*head)
+        remarks.append("\n".join(["> [!NOTE]", *(f"> - {prose(note)}" for note in report.notes)]))
+    space -= _size(*head, *dangers, *remarks)
     risks = _risks_section(report.verdicts, names, space)
     space -= _size(risks)
     waivers = _waivers_section(report, space // 4)
@@ -106,7 +109,12 @@ def markdown(report: Report, *, full: bool = False, url: str = "") -> str:
             r"(`|</code>) and \d+ more", effects + risks + images + changes
         )
         footer = f"Long lists are shortened. See {full_report}." if is_shortened and not full else ""
-    return "\n\n".join(filter(None, (*head, effects, risks, waivers, images, changes, footer)))
+    # Whatever blocks the merge comes first.
+    if any(each.severity == Severity.DANGER or each.effect is Effect.REFUSED for each in report.verdicts):
+        overview = (risks, waivers, *remarks, effects)
+    else:
+        overview = (*remarks, effects, risks, waivers)
+    return "\n\n".join(filter(None, (*head, *dangers, *overview, images, changes, footer)))
 
 
 def _size(*blocks: str) -> int:
@@ -183,12 +191,16 @@ def _settings_section(report: Report, space: int) -> str:
     return f"{prose(SETTINGS_ADVICE)}\n\n{block}"
 
 
-def _risk_label(risk: Risk) -> str:
-    return f"{_ICONS[risk.severity]}**{risk.severity.name.capitalize()}** {code(risk.rule.id)}"
+def _risk_label(risk: Finding) -> str:
+    return f"{_ICONS[risk.severity]}**{risk.severity.name.capitalize()}** {code(risk.rule)}"
 
 
-def _risk_text(risk: Risk) -> str:
-    return f"{_sentence(risk.consequence)} {_sentence(risk.fix)}"
+def _risk_text(risk: Finding) -> str:
+    return f"{_sentence(risk.problem)} {_sentence(risk.fix)}"
+
+
+def _risk_line(risk: Finding) -> str:
+    return f"{_risk_label(risk)}: {_risk_text(risk)}"
 
 
 def _risks_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: int) -> str:
@@ -199,8 +211,8 @@ def _risks_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: in
         for detail, group in refused.items()
     ]
     items += [
-        (_risk_label(risk), risk.rule.doc, _risk_text(risk), group)
-        for risk, group in grouping.risks(verdicts).items()
+        (_risk_label(risk), RISK_DOCS[risk.rule], _risk_text(risk), group)
+        for risk, group in grouping.risks(verdicts, full=names.full).items()
     ]
     long, short = [], []
     for (label, description), group in group_by(items, lambda item: item[:2]).items():
@@ -394,10 +406,8 @@ def _notes(entry: grouping.Entry, names: _NameFormatter) -> list[str]:
 
 
 def _cause_notes(entry: grouping.Entry, names: _NameFormatter) -> list[str]:
-    causes = names.codes(
-        entry.causes, lambda cause: code(cause) if ":" in cause else prose(cause), limit=_MAX_LISTED
-    )
-    return [f"Cause: {causes}"] if causes else []
+    causes = [prose(cause) if isinstance(cause, str) else code(str(cause)) for cause in entry.causes]
+    return [f"Cause: {names.codes(causes, str, limit=_MAX_LISTED)}"] if causes else []
 
 
 def _details(summary: str, body: str, *, is_open: bool = False) -> str:

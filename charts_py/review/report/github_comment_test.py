@@ -9,10 +9,11 @@ from html.parser import HTMLParser
 import pytest
 import yaml
 
+from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.risks import RiskRule
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.review.fleet.files import review_files
-from charts_py.review.model import Report, Risk
+from charts_py.review.model import Report
 from charts_py.review.report.console import console_lines
 from charts_py.review.report.formats import summary, to_html, to_json
 from charts_py.review.report.github_comment import HEADING, MAX_COMMENT, MAX_JOB_SUMMARY, markdown
@@ -71,14 +72,14 @@ def test_empty_report_is_one_line():
     assert markdown(Report()) == f"{HEADING}\n\n**Nothing changes in the clusters.**"
 
 
-def test_table_risks_and_images_come_before_the_diffs_and_each_risk_appears_once():
+def test_dangers_table_and_images_come_before_the_diffs_and_each_risk_appears_once():
     old = manifest(containers=[{"name": "web", "image": "web:1.0"}])
     new = manifest(containers=[{"name": "web", "image": "web:1.1"}], hostPID=True)
     report = make_report((old, new, "a"), (old, new, "b"))
     text = markdown(report)
     parts = (
-        "| `lab/a`, `lab/b` (each) | 1 |",
         "`pod-nearer-to-node`",
+        "| `lab/a`, `lab/b` (each) | 1 |",
         "| `web` | `1.0` | `1.1` |",
         "```diff",
     )
@@ -139,16 +140,14 @@ def test_diffs_that_do_not_fit_are_counted_and_risks_are_kept():
 def test_every_rule_is_listed_even_if_the_risks_alone_exceed_the_limit():
     (verdict,) = make_report((None, manifest())).verdicts
     many = [
-        replace(verdict, clusters=(f"lab/r-{n}",), risks=(Risk(rule, f"{n} {'long ' * 30}", "fix it"),))
+        replace(verdict, clusters=(f"lab/r-{n}",), risks=(Finding(rule, f"{n} {'long ' * 30}", f"fix {n}"),))
         for rule in RiskRule
         for n in range(12)
     ]
     text = markdown(Report(verdicts=many))
     assert len(text.encode()) < MAX_COMMENT
-    counts = {rule: re.search(rf"`{rule.id}`: (\d+) objects", text) for rule in RiskRule}
-    assert all(
-        (int(match[1]) if match else text.count(f"`{rule.id}`")) == 12 for rule, match in counts.items()
-    )
+    counts = {rule: re.search(rf"`{rule}`: (\d+) objects", text) for rule in RiskRule}
+    assert all((int(match[1]) if match else text.count(f"`{rule}`")) == 12 for rule, match in counts.items())
     assert any(counts.values())
 
 
@@ -165,12 +164,16 @@ def test_hostile_names_and_values_are_not_rendered_as_markup():
     )
     report = make_report((None, new))
     shown = RenderedMarkdown(
-        markdown(replace(report, verdicts=[replace(report.verdicts[0], causes=(f"{HOSTILE}:1:1",))]))
+        markdown(
+            replace(
+                report, verdicts=[replace(report.verdicts[0], causes=(Cause(file=HOSTILE, line=1), HOSTILE))]
+            )
+        )
     )
     assert not shown.tags & {"a", "img", "em"}
     assert not re.search(r"[@#|&]|:\+1:|example", shown.outside_code)
     # In the title, the cause, the object of both risks, the text of one, and twice in the diff.
-    assert shown.text.count(HOSTILE) == 7
+    assert shown.text.count(HOSTILE) == 8
     assert to_html(report).count("<script") == 2
 
 

@@ -5,23 +5,25 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import chain
 from typing import Final, NamedTuple
 
+from charts_py.contract.finding import Cause, Finding, Severity, unique_causes
 from charts_py.contract.grouping import group_by
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import qualified_kind
+from charts_py.contract.program.wording import pluralize
 from charts_py.inputs.redactor import PLACEHOLDER
-from charts_py.review.images import image_changes
-from charts_py.review.model import Effect, Report, Risk, Verdict, configuration
+from charts_py.review.model import Effect, Report, Verdict
 from charts_py.review.redact import with_old_placeholders
 from charts_py.review.renames import find_renames
 from charts_py.review.report import descriptions
 from charts_py.review.unified_diff import Line, object_diff
 
 _REGION_PLACEHOLDER: Final = "\0"
+_MAX_NOTICES_SHOWN: Final = 3
 _MAX_DESCRIPTIONS_SHOWN: Final = 3
 """With more changed descriptions in one object, the report counts them instead."""
 
@@ -96,13 +98,13 @@ class Entry:
         return sum(len(verdict.clusters) for verdict in (*self.verdicts, *self.replaced))
 
     @property
-    def severity(self) -> int:
+    def severity(self) -> Severity:
         return max(verdict.severity for verdict in (*self.verdicts, *self.replaced))
 
     @property
-    def causes(self) -> tuple[str, ...]:
+    def causes(self) -> tuple[Cause | str, ...]:
         causes = (verdict.causes for verdict in (*self.verdicts, *self.replaced))
-        return tuple(dict.fromkeys(chain.from_iterable(causes)))
+        return unique_causes(chain.from_iterable(causes))
 
     @property
     def is_whole_object(self) -> bool:
@@ -196,13 +198,24 @@ def _key(item: _Item) -> Hashable:
     return verdict.risks if is_plain else name, outcome, bool(item.descriptions), edits
 
 
-def risks(verdicts: Iterable[Verdict]) -> dict[Risk, list[Verdict]]:
-    """Return each distinct risk with the verdicts that have it, the most severe first."""
-    groups: dict[Risk, list[Verdict]] = {}
-    for verdict in verdicts:
-        for risk in verdict.risks:
-            groups.setdefault(risk, []).append(verdict)
-    return dict(sorted(groups.items(), key=lambda item: -item[0].severity))
+def risks(verdicts: Iterable[Verdict], *, full: bool) -> dict[Finding, list[Verdict]]:
+    """Return each distinct risk with the verdicts that have it, the most severe first.
+
+    Unless `full` is true, the notices of one rule with the same fix become one risk.
+    """
+
+    def key(risk: Finding) -> Hashable:
+        return (risk.rule, risk.fix) if risk.severity is Severity.NOTICE and not full else risk
+
+    pairs = ((risk, verdict) for verdict in verdicts for risk in verdict.risks)
+    groups = {}
+    for group in group_by(pairs, lambda pair: key(pair[0])).values():
+        problems = list(dict.fromkeys(risk.problem for risk, _ in group))
+        shown = problems[:_MAX_NOTICES_SHOWN]
+        if omitted := problems[_MAX_NOTICES_SHOWN:]:
+            shown.append(f"the full report has {pluralize(len(omitted), 'similar notice')}")
+        groups[replace(group[0][0], problem="; ".join(shown))] = [verdict for _, verdict in group]
+    return dict(sorted(groups.items(), key=lambda item: item[0].severity, reverse=True))
 
 
 def effects_by_region(verdicts: Iterable[Verdict]) -> list[tuple[list[str], Counter[Effect]]]:
@@ -230,7 +243,7 @@ def images(report: Report) -> list[ImageChange]:
         (pair, verdict)
         for verdict in report.verdicts
         if _may_change_images(verdict)
-        for pair in image_changes(configuration(verdict.old), configuration(verdict.new))
+        for pair in verdict.image_changes
     )
     groups = group_by(pairs, lambda each: each[0])
     regions_by_change = {pair: regions(verdict for _, verdict in group) for pair, group in groups.items()}
@@ -248,9 +261,7 @@ def images(report: Report) -> list[ImageChange]:
 def _may_change_images(verdict: Verdict) -> bool:
     if verdict.kept_by_override:
         return False
-    if verdict.changes:
-        return not all(change.steps[:1] == ("metadata",) for change in verdict.changes)
-    return not verdict.built_in and verdict.effect is not Effect.LEFT
+    return bool(verdict.changes) or (not verdict.built_in and verdict.effect is not Effect.LEFT)
 
 
 def _columns(old: Image | None, new: Image | None) -> tuple[str, str, str]:

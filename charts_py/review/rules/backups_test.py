@@ -76,4 +76,4 @@ def test_new_namespace_names_the_volume_that_only_its_pod_excludes(labels, is_na
     pod["spec"]["volumes"] = [{"name": "files", "persistentVolumeClaim": {"claimName": "data"}}]
 
     found = risks([schedule(), data, web], [schedule("shop"), data, web])
-    assert any(each.consequence.endswith("their pods exclude them: shop/data") for each in found) is is_named
+    assert any(each.problem.endswith("their pods exclude them: shop/data") for each in found) is is_named

@@ -6,26 +6,31 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.connections.addresses import own_addresses
-from charts_py.review.connections.needs import BINDINGS, Block, ClosedPort, Need, Network
+from charts_py.review.connections.needs import Block, ClosedPort, Need, Network
 from charts_py.review.connections.other_policies import UNANALYZED_KINDS, unanalyzed_policy
 from charts_py.review.connections.policies import Direction, may_allow
-from charts_py.review.model import NETWORK_POLICY, ObjectReview, Risk
+from charts_py.review.connections.routes import routed_paths
+from charts_py.review.model import BINDINGS, NETWORK_POLICY, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.pod_references import references_to
 from charts_py.review.rule_registry import on_apply, on_prune
 from charts_py.validation.checks.pods import PodTemplate, pod_template
+from charts_py.validation.checks.route_backends import ISTIO_GATEWAY, ROUTE_KINDS
 
 _RELEVANT_FIELDS: Final = {
     NETWORK_POLICY: "spec",
     "Service": "spec",
     "ConfigMap": "data",
     "Namespace": "metadata.labels",
+    ISTIO_GATEWAY: "spec.selector",
     **dict.fromkeys(BINDINGS, "subjects"),
+    **dict.fromkeys(ROUTE_KINDS, "spec"),
 }
 _POD_SETTINGS: Final = ("hostNetwork", "dnsPolicy", "automountServiceAccountToken")
 _LISTED_CLIENTS: Final = 5
@@ -47,9 +52,9 @@ class _Outage(NamedTuple):
 
 @on_apply
 @on_prune
-def policy_not_analyzed(review: ObjectReview) -> Iterator[Risk]:
+def policy_not_analyzed(review: ObjectReview) -> Iterator[Finding]:
     if review.is_a(*UNANALYZED_KINDS):
-        yield Risk(
+        yield Finding(
             RiskRule.POLICY_NOT_ANALYZED,
             "this policy was not analyzed, because NovaCron evaluates only Kubernetes NetworkPolicies",
             "check that its pods can still reach DNS, the API server and the Services that they use",
@@ -58,7 +63,7 @@ def policy_not_analyzed(review: ObjectReview) -> Iterator[Risk]:
 
 @on_apply
 @on_prune
-def connection_blocked(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def connection_blocked(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if can_affect_connections(review):
         yield from cluster.index(_risks_by_cause).get(review.object, ())
 
@@ -88,7 +93,7 @@ def _network_settings(identity: ObjectId, workload: Manifest | None) -> object:
     return pod.labels, pod.ports, pod.service_account, settings, configuration
 
 
-def _risks_by_cause(cluster: ClusterChange) -> dict[ObjectId | None, list[Risk]]:
+def _risks_by_cause(cluster: ClusterChange) -> dict[ObjectId | None, list[Finding]]:
     if not any(cluster.remaining(NETWORK_POLICY)):
         return {}
     return _Comparison(cluster).risks_by_cause()
@@ -100,7 +105,7 @@ class _Comparison:
         self._before, self._after = Network(cluster.previous), Network(cluster.remaining)
         self._changed = {each.object for each in cluster.all_changed() if can_affect_connections(each)}
 
-    def risks_by_cause(self) -> dict[ObjectId | None, list[Risk]]:
+    def risks_by_cause(self) -> dict[ObjectId | None, list[Finding]]:
         clients: dict[_Outage, list[str]] = defaultdict(list)
         reported: set[ObjectId] = set()
         for client in self._after.clients.values():
@@ -109,6 +114,9 @@ class _Comparison:
                 if blocks and (outage := self._new_outage(client, need, blocks)):
                     clients[outage].append(str(client.owner))
                     reported.update(need.sources)
+        for route, service, outage in self._route_outages():
+            clients[outage].append(f"the proxy of {route}")
+            reported.add(service)
 
         risks = defaultdict(list)
         for outage, names in clients.items():
@@ -141,6 +149,29 @@ class _Comparison:
             doubt=self._doubt({block.pods.namespace for block in blocks}),
         )
 
+    def _route_outages(self) -> Iterator[tuple[ObjectId, ObjectId, _Outage]]:
+        """Yield the route, the Service and the outage for each path that is newly blocked."""
+        blocked = {key: path for key, path in routed_paths(self._after).items() if path.blocks}
+        old_paths = routed_paths(self._before) if blocked else {}
+        # A route that is renamed, or replaced by another kind, does not make its backend's block new.
+        already_blocked = {backend for (_, backend), path in old_paths.items() if path.blocks}
+        for (route, backend), path in blocked.items():
+            was_open = (route, backend) in old_paths and not old_paths[route, backend].blocks
+            if not was_open and backend in already_blocked:
+                continue
+            service, first = backend.service, path.blocks[0]
+            port = f":{backend.port}" if backend.port else ""
+            outage = _Outage(
+                cause=self._cause(path.blocks, *path.participants),
+                destination=f"the Service {service.namespace}/{service.name}{port}",
+                direction=first.direction,
+                namespace=first.pods.namespace,
+                was_open=was_open,
+                is_proven=path.is_proven,
+                doubt=self._doubt({block.pods.namespace for block in path.blocks}),
+            )
+            yield route, service, outage
+
     def _doubt(self, namespaces: set[str]) -> str:
         for namespace in sorted(namespaces):
             if policy := unanalyzed_policy(namespace, self._cluster):
@@ -162,17 +193,17 @@ class _Comparison:
         return next((each for each in suspects if each in self._changed), None)
 
 
-def _port_risk(closed: ClosedPort, block: Block) -> Risk:
+def _port_risk(closed: ClosedPort, block: Block) -> Finding:
     target = block.ports[0].number or block.ports[0].name
-    return Risk(
+    return Finding(
         RiskRule.CONNECTION_BLOCKED,
         f"no NetworkPolicy lets a client reach the target port {target} of the {closed.service}",
         f"allow port {target} instead of {closed.port.number}, because policies match the port of the pod",
-        reduced_severity=Severity.WARNING,
+        severity=Severity.WARNING,
     )
 
 
-def _risk(outage: _Outage, clients: Sequence[str]) -> Risk:
+def _risk(outage: _Outage, clients: Sequence[str]) -> Finding:
     verb = "can no longer" if outage.was_open else "cannot"
     direction = outage.direction.lower()
     consequence = (
@@ -182,9 +213,9 @@ def _risk(outage: _Outage, clients: Sequence[str]) -> Risk:
     if outage.doubt:
         consequence += f"; {outage.doubt}, and may allow it"
     is_danger = outage.was_open and outage.is_proven and not outage.doubt
-    return Risk(
+    return Finding(
         RiskRule.CONNECTION_BLOCKED,
         consequence,
         f"if the connection is needed, add an {direction} rule for it",
-        reduced_severity=None if is_danger else Severity.WARNING,
+        severity=Severity.DANGER if is_danger else Severity.WARNING,
     )

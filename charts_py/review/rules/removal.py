@@ -10,79 +10,81 @@ from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, mappings, string_set, text, value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.deletion_protection import holds_data
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import (
-    CRD,
-    REDIS,
-    WORKLOADS,
-    ObjectReview,
-    Risk,
+from charts_py.contract.risks import RiskRule
+from charts_py.contract.workload_kinds import (
+    AUTOSCALER_KINDS,
+    LONG_RUNNING,
+    ROLLOUT,
+    autoscaler_kind,
+    scale_target,
+    template_owner,
 )
+from charts_py.review.cluster_change import ClusterChange
+from charts_py.review.model import CRD, REDIS, Effect, ObjectReview
 from charts_py.review.postgresql import is_moved_archive, is_renamed_schedule
+from charts_py.review.restart import autoscalers_of, remaining_workload, rollout_of
 from charts_py.review.rule_registry import on_apply, on_prune
-from charts_py.review.rules.availability import AUTOSCALERS
 from charts_py.review.rules.backups import is_for_recovery
 
 _KEEP_DATA_ADVICE: Final = (
     "back up the data first, or set the sync option Prune=false on it and on its Namespace, and let every "
     "cluster sync that before you remove it"
 )
-_DATA: Final = Risk(RiskRule.DATA_DELETED, "its volumes are deleted with it", _KEEP_DATA_ADVICE)
-_BACKUPS: Final = Risk(
+_DATA: Final = Finding(RiskRule.DATA_DELETED, "its volumes are deleted with it", _KEEP_DATA_ADVICE)
+_BACKUPS: Final = Finding(
     RiskRule.BACKUPS_END,
     "it no longer creates or stores backups",
     "make sure that another object covers the same data",
     fleet_advice="; velero backup get lists the existing backups",
 )
-_WORKLOAD: Final = Risk(RiskRule.WORKLOAD_REMOVED, "its pods stop", "make sure that nothing depends on them")
-_ROUTE: Final = Risk(RiskRule.ROUTE_REMOVED, "clients that use it lose their route", "move the clients first")
-_AUTOSCALER: Final = Risk(
+_WORKLOAD: Final = Finding(
+    RiskRule.WORKLOAD_REMOVED, "its pods stop", "make sure that nothing depends on them"
+)
+_ROUTE: Final = Finding(
+    RiskRule.ROUTE_REMOVED, "clients that use it lose their route", "move the clients first"
+)
+_AUTOSCALER: Final = Finding(
     RiskRule.AUTOSCALER_REMOVED,
     "the workload keeps its current number of pods, and starts with one pod in a new cluster",
     "make sure that another autoscaler takes over, or set spec.replicas to the current number of pods",
 )
-_RENEWAL: Final = Risk(
-    RiskRule.DEPENDENCY_REMOVED,
-    "the Secrets that depend on it are no longer renewed",
-    "make sure that no pod uses those Secrets",
-)
-_ADMISSION: Final = Risk(
+_ADMISSION: Final = Finding(
     RiskRule.ADMISSION_WEAKENED,
     "the API server accepts the requests that it rejected",
     "keep it unless another policy replaces it",
 )
-_MONITORING: Final = Risk(
+_MONITORING: Final = Finding(
     RiskRule.MONITORING_REMOVED,
     "the alerts that depend on it no longer fire",
     "make sure that you do not need them",
 )
-_ROLE_KEPT: Final = Risk(
+_ROLE_KEPT: Final = Finding(
     RiskRule.ACCESS_LEFT,
     "PostgreSQL keeps the role, and its password stays valid",
     "run DROP ROLE, or ALTER ROLE with NOLOGIN, unless you also delete the database cluster",
-    reduced_severity=Severity.WARNING,
+    severity=Severity.WARNING,
 )
-_DISABLED_ROLE: Final = Risk(
+_DISABLED_ROLE: Final = Finding(
     RiskRule.RECORD_DROPPED,
     "a region that has not yet disabled the role keeps its login and its password",
     "make sure that every region has synced",
-    reduced_severity=Severity.WARNING,
+    severity=Severity.WARNING,
 )
 KINDS_WITH_PODS: Final = (
-    *(*WORKLOADS, REDIS, "CronJob.batch", "Pod", "ReplicaSet.apps", "Pooler.postgresql.cnpg.io"),
+    *(*LONG_RUNNING, REDIS, "CronJob.batch", "Pod", "Pooler.postgresql.cnpg.io"),
     *("OpenTelemetryCollector.opentelemetry.io", "VirtualMachine.kubevirt.io"),
 )
 _REDIS_GROUP: Final = "redis.redis.opstreelabs.in"
 
-_DATA_LOSS_BY_KIND: Final[Mapping[str, Risk]] = {
-    "VolumeSnapshot.snapshot.storage.k8s.io": replace(_DATA, consequence="the snapshot is deleted"),
+_DATA_LOSS_BY_KIND: Final[Mapping[str, Finding]] = {
+    "VolumeSnapshot.snapshot.storage.k8s.io": replace(_DATA, problem="the snapshot is deleted"),
     "Database.postgresql.cnpg.io": replace(
-        _DATA, consequence="PostgreSQL drops the database with all of its tables"
+        _DATA, problem="PostgreSQL drops the database with all of its tables"
     ),
-    CRD: Risk(
+    CRD: Finding(
         RiskRule.KIND_REMOVED,
         "every object of its kind is deleted",
         "keep the CRD until its objects are unused",
@@ -90,13 +92,13 @@ _DATA_LOSS_BY_KIND: Final[Mapping[str, Risk]] = {
 }
 """The kinds whose deletion destroys data other than volumes."""
 
-_RISK_BY_KIND: Final[Mapping[str, Risk]] = {
-    "NodePool.karpenter.sh": Risk(
+_RISK_BY_KIND: Final[Mapping[str, Finding]] = {
+    "NodePool.karpenter.sh": Finding(
         RiskRule.NODES_REMOVED,
         "Karpenter drains and terminates all of its nodes",
         "make sure that another node pool can run their pods",
     ),
-    "PodDisruptionBudget.policy": Risk(
+    "PodDisruptionBudget.policy": Finding(
         RiskRule.BUDGET_REMOVED,
         "a node drain can evict all of its pods at once",
         "keep the PodDisruptionBudget",
@@ -120,13 +122,6 @@ _RISK_BY_KIND: Final[Mapping[str, Risk]] = {
     ),
     **dict.fromkeys(
         (
-            *(f"{kind}.external-secrets.io" for kind in ("ClusterSecretStore", "SecretStore")),
-            *(f"{kind}.cert-manager.io" for kind in ("Certificate", "ClusterIssuer", "Issuer")),
-        ),
-        _RENEWAL,
-    ),
-    **dict.fromkeys(
-        (
             f"Validating{kind}.admissionregistration.k8s.io"
             for kind in ("AdmissionPolicy", "AdmissionPolicyBinding", "WebhookConfiguration")
         ),
@@ -140,13 +135,11 @@ _RISK_BY_KIND: Final[Mapping[str, Risk]] = {
 
 
 @on_prune
-def needed_object_deleted(review: ObjectReview) -> Iterator[Risk]:
-    risk = _RISK_BY_KIND.get(qualified_kind(review.object))
+def needed_object_deleted(review: ObjectReview) -> Iterator[Finding]:
+    risk = _stopped_workload(review) or _RISK_BY_KIND.get(qualified_kind(review.object))
     is_temporary_policy = risk is _ADMISSION and is_for_recovery(review, review.old)
     if risk and not is_temporary_policy and not is_renamed_schedule(review) and not is_moved_archive(review):
         yield risk
-    if review.is_a(*AUTOSCALERS) and not _target_sets_replicas(review):
-        yield _AUTOSCALER
     if (
         review.is_a("DatabaseRole.postgresql.cnpg.io")
         and value_at(review.old, "spec", "databaseRoleReclaimPolicy") != "delete"
@@ -160,26 +153,57 @@ def needed_object_deleted(review: ObjectReview) -> Iterator[Risk]:
         and value_at(review.old, "spec", "mtls", "mode") == "STRICT"
     ):
         consequence = "its workloads accept plaintext connections unless a wider policy is STRICT"
-        yield Risk(RiskRule.MTLS_OPTIONAL, consequence, "keep the PeerAuthentication")
-
-
-def _target_sets_replicas(autoscaler: ObjectReview) -> bool:
-    """Return whether the workload of a removed autoscaler has `spec.replicas` after the change."""
-    reference = mapping(autoscaler.old, "spec", "scaleTargetRef")
-    kind = text(reference, "kind")
-    namespace = autoscaler.object.namespace
-    workloads = autoscaler.region_objects.referring(kind, "metadata", namespace, reference.get("name"))
-    return any(value_at(workload, "spec", "replicas") is not None for workload in workloads)
+        yield Finding(RiskRule.MTLS_OPTIONAL, consequence, "keep the PeerAuthentication")
 
 
 @on_prune
-def data_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def autoscaler_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
+    if not review.is_a(*AUTOSCALER_KINDS):
+        return
+    is_target_deleted = cluster.effect(scale_target(review.object, review.old)) is Effect.PRUNED
+    if not is_target_deleted and not _target_stays_scaled(review):
+        yield _AUTOSCALER
+
+
+def _target_stays_scaled(autoscaler: ObjectReview) -> bool:
+    """Return whether the workload of a removed autoscaler has `spec.replicas` or another autoscaler."""
+    target = scale_target(autoscaler.object, autoscaler.old)
+    replicas = value_at(remaining_workload(autoscaler, target), "spec", "replicas")
+    others = set(map(ObjectId.of, autoscalers_of(autoscaler, target))) - {autoscaler.object}
+    return replicas is not None or bool(others)
+
+
+def _stopped_workload(review: ObjectReview) -> Finding | None:
+    """Return the risk that a removed Rollout leaves the workload of its `workloadRef` without pods."""
+    target = template_owner(review.object, review.old)
+    if not review.is_a(ROLLOUT) or target == review.object:
+        return None
+    workload = remaining_workload(review, target)
+    if workload is None or rollout_of(review, target):
+        return None
+
+    replicas = value_at(workload, "spec", "replicas")
+    was_scaled_down = text(review.old, "spec", "workloadRef", "scaleDown") in ("onsuccess", "progressively")
+    is_stopped = was_scaled_down if replicas is None else replicas == 0
+    is_started = any(autoscaler_kind(each).starts_stopped_target for each in autoscalers_of(review, target))
+    if not is_stopped or is_started:
+        return None
+    return Finding(
+        RiskRule.SCALED_TO_ZERO,
+        f"its pods stop, and {target} stays at zero pods, where an HPA does not scale it",
+        f"first set workloadRef.scaleDown to never and scale {target.name} up in every cluster, "
+        "and then waive this risk",
+    )
+
+
+@on_prune
+def data_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if volume := _retained_volume(review, cluster):
-        yield Risk(
+        yield Finding(
             RiskRule.VOLUME_REPLACED,
             f"the PersistentVolume {volume} retains the data, but no new claim binds to it automatically",
             "to use the data again, clear the volume's claimRef and name the volume in the new claim",
-            reduced_severity=Severity.WARNING,
+            severity=Severity.WARNING,
         )
     elif (loss := _data_loss(review)) and not _ends_federation(review, cluster):
         yield loss
@@ -212,13 +236,13 @@ def _retained_volume(review: ObjectReview, cluster: ClusterChange) -> str:
 
 
 @on_apply
-def node_architecture_changed(review: ObjectReview) -> Iterator[Risk]:
+def node_architecture_changed(review: ObjectReview) -> Iterator[Finding]:
     if not review.is_a("NodePool.karpenter.sh"):
         return
 
     old, new = _architectures(review.old), _architectures(review.new)
     if new and old - new:
-        yield Risk(
+        yield Finding(
             RiskRule.NODES_REMOVED,
             f"Karpenter replaces its {' and '.join(sorted(old - new))} nodes",
             f"make sure that every image on those nodes also runs on {' and '.join(sorted(new))}",
@@ -233,23 +257,23 @@ def _architectures(pool: Manifest | None) -> set[str]:
 
 
 @on_apply
-def add_on_emptied(review: ObjectReview) -> Iterator[Risk]:
+def add_on_emptied(review: ObjectReview) -> Iterator[Finding]:
     if review.updated and argo.is_emptied(review.new) and not argo.is_emptied(review.old):
         consequence = (
             "the add-on's pods stop, and any PVC of its chart is deleted, when you confirm the deletion"
         )
-        yield Risk(RiskRule.WORKLOAD_REMOVED, consequence, "make sure that nothing else uses the add-on")
+        yield Finding(RiskRule.WORKLOAD_REMOVED, consequence, "make sure that nothing else uses the add-on")
 
 
 @on_prune
-def namespace_deleted_with_contents(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+def namespace_deleted_with_contents(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if not review.is_a("Namespace") or _ends_federation(review, cluster):
         return
     remaining = map(ObjectId.of, cluster.all_remaining())
     contents = sorted(str(identity) for identity in remaining if identity.namespace == review.object.name)
     if contents:
         consequence = f"objects that are still in Git are deleted with it: {join_truncated(contents, 5)}"
-        yield Risk(RiskRule.DATA_DELETED, consequence, "keep the Namespace")
+        yield Finding(RiskRule.DATA_DELETED, consequence, "keep the Namespace")
 
 
 def is_wiped_by_sync(manifest: Manifest | None) -> bool:
@@ -258,38 +282,38 @@ def is_wiped_by_sync(manifest: Manifest | None) -> bool:
 
 
 @on_apply
-def recreation_deletes_data(review: ObjectReview) -> Iterator[Risk]:
+def recreation_deletes_data(review: ObjectReview) -> Iterator[Finding]:
     if review.updated and argo.is_recreated(review.old, review.new) and _data_loss(review):
         consequence = "Argo CD deletes and recreates it, so its volumes are deleted"
         fix = "remove the hook annotation or Force=true, from Git and with kubectl from the live object"
-        yield Risk(RiskRule.DATA_DELETED, consequence, fix)
+        yield Finding(RiskRule.DATA_DELETED, consequence, fix)
     elif is_wiped_by_sync(review.new):
         consequence = "every later sync of its Application deletes and recreates it, with its data"
-        yield Risk(RiskRule.VOLUMES_DELETED_LATER, consequence, "remove the hook annotation or Force=true")
+        yield Finding(RiskRule.VOLUMES_DELETED_LATER, consequence, "remove the hook annotation or Force=true")
 
 
 @on_apply
-def object_moves_to_other_application(review: ObjectReview) -> Iterator[Risk]:
-    if review.layers and not argo.is_never_pruned(review.old):
+def object_moves_to_other_application(review: ObjectReview) -> Iterator[Finding]:
+    if review.layers:
         old, new = review.layers
-        yield Risk(
+        yield Finding(
             RiskRule.APPLICATION_CHANGED,
             f"it moves from the {old} Application to the {new} Application, "
             f"and {old} prunes it if it syncs first",
             "set the sync option Prune=false, and let every cluster sync that before you move the object",
-            reduced_severity=None if _data_loss(review) else Severity.WARNING,
+            severity=Severity.DANGER if _data_loss(review) else Severity.WARNING,
         )
     elif review.new_application and review.changes:
-        yield Risk(
+        yield Finding(
             RiskRule.APPLICATION_CHANGED,
             f"it changes while it moves to the Application of {review.new_application}, and its previous "
             "Application reverts the change until Argo CD has polled this commit for it",
             "merge the move first, and change the object after both Applications have synced",
-            reduced_severity=Severity.WARNING,
+            severity=Severity.WARNING,
         )
 
 
-def _data_loss(review: ObjectReview) -> Risk | None:
+def _data_loss(review: ObjectReview) -> Finding | None:
     """Return the risk of deleting the old object, if it holds data."""
     if review.old is None or not holds_data(review.old):
         return None
@@ -298,4 +322,4 @@ def _data_loss(review: ObjectReview) -> Risk | None:
     storage = mapping(review.old, "spec", "storage")
     if storage.get("keepAfterDelete") and storage.get("volumeClaimTemplate"):
         return None
-    return replace(_DATA, consequence="all of its keys are deleted with it")
+    return replace(_DATA, problem="all of its keys are deleted with it")

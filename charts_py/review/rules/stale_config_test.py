@@ -46,7 +46,7 @@ def test_risk_names_the_workloads_that_do_not_restart_and_offers_the_checksum():
     web, worker = workload("web", ENV_FROM), workload("worker", ENV_FROM)
     restarted = workload("worker", f"{ENV_FROM}\nserviceAccountName: other")
     (risk,) = risks([OLD, web, worker], [NEW, web, restarted, workload("new", ENV_FROM)])
-    assert risk.consequence == "the running pods of Deployment.apps shop/web keep the old value"
+    assert risk.problem == "the running pods of Deployment.apps shop/web keep the old value"
     assert "novacron.io/restart-on-config-change" in risk.fix
 
 
@@ -69,3 +69,16 @@ def test_new_label_changes_no_value():
     assert not ratings(
         [OLD, reader], [manifest("ConfigMap", "settings", {"data": OLD["data"]}, labels={"a": "b"}), reader]
     )
+
+
+@pytest.mark.parametrize(
+    ("kind", "command"),
+    [
+        ("Deployment.apps", "kubectl rollout restart"),
+        ("Rollout.argoproj.io", "kubectl argo rollouts restart"),
+    ],
+)
+def test_fix_names_the_command_that_can_restart_the_workload(kind, command):
+    reader = workload("web", ENV_FROM, kind)
+    (risk,) = risks([OLD, reader], [NEW, reader])
+    assert risk.fix.startswith(f"restart them after the sync with {command}")

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
+from charts_py.contract.finding import Finding
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.risks import RiskRule
-from charts_py.contract.settings.waiver import Waiver
-from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.renderers.errors import NotRenderedError
-from charts_py.review.model import Risk
 from charts_py.review.unused_inputs.missing_files import missing_values_files
 from charts_py.review.unused_inputs.model import SourceChange, Suspect
 from charts_py.review.unused_inputs.patches import unmatched_patches
@@ -27,14 +24,12 @@ _SAMPLE_SIZE: Final = 3
 
 class UnusedInput(NamedTuple):
     file: str
-    risk: Risk
+    risk: Finding
 
-    def file_risk(self, waivers: Iterable[Waiver]) -> Risk:
-        """Return the risk as the report lists it. It has no object, so a waiver names its file."""
-        risk = replace(self.risk, consequence=f"{self.file}: {self.risk.consequence}")
-        if waiver := find_waiver(waivers, risk.rule.id, self.file, today=utc_today()):
-            return risk.waived(waiver.expires, waiver.reason)
-        return risk
+    @property
+    def file_risk(self) -> Finding:
+        """The risk as the report lists it. It has no object, so a waiver names its file."""
+        return replace(self.risk, problem=f"{self.file}: {self.risk.problem}").in_file(self.file)
 
 
 @dataclass
@@ -46,16 +41,17 @@ class UnusedInputs:
     def notes(self) -> list[str]:
         if not self.unchecked:
             return []
+        left = pluralize(self.unchecked, "candidate")
         return [
-            f"The search for unused Helm values and patches stopped after {MAX_CONFIRMATIONS} checks, "
-            f"with {pluralize(self.unchecked, 'candidate')} left."
+            f"The search for unused Helm values and patches ended with {left} left. It skips those that it "
+            f"cannot render, and stops after {MAX_CONFIRMATIONS} checks."
         ]
 
 
 def find_unused_inputs(changes: Sequence[SourceChange]) -> UnusedInputs:
     result = UnusedInputs()
     remaining = MAX_CONFIRMATIONS
-    for suspects in _suspects_by_input(changes):
+    for suspects in _suspects_by_input(changes, result):
         for suspect in suspects:
             if suspect.confirm is None:
                 continue
@@ -63,29 +59,28 @@ def find_unused_inputs(changes: Sequence[SourceChange]) -> UnusedInputs:
                 result.unchecked += 1
                 break
             remaining -= 1
-            if not _holds(suspect.confirm):
+            try:
+                if not suspect.confirm():
+                    break
+            except NotRenderedError:
+                result.unchecked += 1
                 break
         else:
             result.confirmed.append(UnusedInput(suspects[0].file, suspects[0].risk))
     return result
 
 
-def _holds(confirm: Callable[[], bool]) -> bool:
-    try:
-        return confirm()
-    except NotRenderedError:
-        return False
-
-
-def _suspects_by_input(changes: Sequence[SourceChange]) -> Iterator[list[Suspect]]:
+def _suspects_by_input(changes: Sequence[SourceChange], result: UnusedInputs) -> Iterator[list[Suspect]]:
     """Yield the suspects that must all be confirmed. An input of a shared file needs only one user."""
     values = UnreadValues()
     groups: dict[tuple[str, str], dict[SourceChange, Suspect]] = {}
     for change in changes:
         for find in (missing_values_files, unmatched_patches, repeated_in_output, values.suspects):
-            with suppress(NotRenderedError):  # The diff reports such a source as not evaluated.
+            try:
                 for suspect in find(change):
                     groups.setdefault((suspect.file, suspect.subject), {})[change] = suspect
+            except NotRenderedError:
+                result.unchecked += 1
 
     for (file, _), group in groups.items():
         suspects = list(group.values())

@@ -3,26 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from functools import cached_property, lru_cache
+from functools import cached_property
 from typing import Any, Final, NamedTuple, TypeVar
 
 from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import mapping, string_map, walk
 from charts_py.contract.external import ExternalObject
+from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
-from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
-from charts_py.contract.pod_templates import TEMPLATE_FIELDS
+from charts_py.contract.manifest import Manifest, ObjectId, object_id, qualified_kind
 from charts_py.contract.selectors import Selector
 from charts_py.contract.third_party import DEFAULT_KUBERNETES
+from charts_py.contract.workload_kinds import WORKLOAD_KINDS
 from charts_py.validation.checks.built_in_objects import BUILT_IN_NAMESPACES, exists_in_every_cluster
 from charts_py.validation.checks.label_index import LabelIndex
 from charts_py.validation.checks.memo import Memo
-from charts_py.validation.checks.pods import Container, PodTemplate, pod_template
-from charts_py.validation.checks.rule import Problem, suggest
+from charts_py.validation.checks.pods import Container, PodTemplate, embedded_pod_template, pod_template
+from charts_py.validation.checks.rule import suggest, violation
 from charts_py.validation.checks.secret_producers import SecretName, secret_keys, secret_producers
 
 POD: Final = "PodSpec"
 """A pseudo-kind for `ClusterView.fields` that matches the pod spec of every workload."""
+REFERRING_POD: Final = "ReferringPodSpec"
+"""Like POD, for `ClusterView.referring_pods`."""
 
 POD_NAME_LABEL: Final = "statefulset.kubernetes.io/pod-name"
 
@@ -72,7 +75,7 @@ class ClusterView:
 
         self.external: Final = {item.identity: item for item in external}
         self.used_externals: Final[set[ObjectId]] = set()
-        external_workloads = [item for item in external if (item.group, item.kind) in TEMPLATE_FIELDS]
+        external_workloads = [item for item in external if qualified_kind(item.identity) in WORKLOAD_KINDS]
         self._external_pods: Final = group_by(external_workloads, lambda item: item.namespace)
 
         # These caches fill up as the rules run.
@@ -82,11 +85,22 @@ class ClusterView:
 
     def _read_pod_templates(self) -> Iterator[PodTemplate]:
         for identity, manifest in self.objects:
-            if (identity.group, identity.kind) not in TEMPLATE_FIELDS:
+            if qualified_kind(identity) not in WORKLOAD_KINDS:
                 continue
             pod = self.memo.call(_pod_template, manifest, identity)
             if pod is not None:
                 yield pod
+
+    @cached_property
+    def referring_pods(self) -> Sequence[PodTemplate]:
+        """The templates whose ConfigMaps, Secrets, PVCs and ServiceAccounts are checked.
+
+        Synth checks only `pods`, because it must not refuse a kind whose controller it does not know.
+        """
+        if self.in_fleet:
+            return self.pods
+        embedded = (embedded_pod_template(identity, manifest) for identity, manifest in self.objects)
+        return (*self.pods, *filter(None, embedded))
 
     def derived(self, build: Callable[[ClusterView], _Derived]) -> _Derived:
         """Return an index that only some rules need. It is built once for this cluster."""
@@ -105,8 +119,8 @@ class ClusterView:
         For the kind POD, `path` is relative to the pod spec.
         """
         for kind in kinds.split():
-            if kind == POD:
-                for pod in self.pods:
+            if kind in (POD, REFERRING_POD):
+                for pod in self.pods if kind == POD else self.referring_pods:
                     for field, value in walk(pod.spec, path, pod.spec_field):
                         yield pod.owner, field, value
             for identity, manifest in self._by_kind.get(kind, ()):
@@ -137,10 +151,14 @@ class ClusterView:
 
     def suggestion(self, target: ObjectId) -> str:
         """Suggest alternatives to an object that does not exist, as a suffix for a message."""
+        return suggest(target.name, self.alternatives(target))
+
+    def alternatives(self, target: ObjectId) -> list[str]:
+        """Return the names of the objects that a reference to `target` could name instead."""
         # Prefer an external object that differs only in its group or namespace.
         for item in self.external:
             if (item.kind, item.name) == (target.kind, target.name):
-                return f" (available: {item})"
+                return [str(item)]
 
         available = {
             item.name
@@ -149,36 +167,28 @@ class ClusterView:
         }
         if qualified_kind(target) == "Secret":
             available |= {name for namespace, name in self.secrets if namespace == target.namespace}
-        return suggest(target.name, sorted(available))
-
-    def reference_problem(self, kind: str, namespace: str, name: str) -> str:
-        """Return an error message if the referenced object does not exist, or an empty string if it does."""
-        target = object_id(kind, namespace, name)
-        if self.exists(target):
-            return ""
-        if kind == "Secret" and (namespace, name) in self.secrets:
-            return ""
-        return self.missing_message(target)
+        return sorted(available)
 
     def fleet_advice(self, advice: str) -> str:
         """Return a part of a message that names a fleet's settings, or nothing in another repository."""
         return advice if self.in_fleet else ""
 
-    def missing_message(self, target: ObjectId) -> str:
-        hint = self.fleet_advice(
-            " If it is created outside these manifests, declare it in the fleet file: existing: "
-            f'{{"{target}": OWNER}}.'
-        )
+    def missing_object(self, owner: ObjectId, field: str, target: ObjectId) -> Finding:
         similar = self.suggestion(target)
         if qualified_kind(target) == "Secret":
-            return (
-                f"no manifest creates {target}{similar}. Add a Certificate with that secretName, or an "
-                f"ExternalSecret with that target, in the same namespace.{hint}"
+            problem = f"no manifest creates {target}{similar}"
+            fix = (
+                "add a Certificate with that secretName, or an ExternalSecret with that target, in the same "
+                "namespace"
             )
-        return (
-            f"{target} does not exist in this cluster's manifests{similar}. Add it or correct the reference."
-            f"{hint}"
+        else:
+            problem = f"{target} does not exist in this cluster's manifests{similar}"
+            fix = "add it or correct the reference"
+        fix += self.fleet_advice(
+            ". If it is created outside these manifests, declare it in the fleet file: existing: "
+            f'{{"{target}": OWNER}}'
         )
+        return violation(owner, field, problem, fix, target=target, candidates=self.alternatives(target))
 
     @cached_property
     def secrets(self) -> Mapping[SecretName, frozenset[str] | None]:
@@ -187,10 +197,11 @@ class ClusterView:
 
     def check_reference(
         self, owner: ObjectId, field: str, kind: str, namespace: str, name: str
-    ) -> Iterator[Problem]:
+    ) -> Iterator[Finding]:
         """Yield a problem if the object that `field` of `owner` refers to does not exist."""
-        if message := self.reference_problem(kind, namespace, name):
-            yield owner, field, message
+        target = object_id(kind, namespace, name)
+        if not self.exists(target) and not (kind == "Secret" and (namespace, name) in self.secrets):
+            yield self.missing_object(owner, field, target)
 
     @cached_property
     def namespace_labels(self) -> Mapping[str, Mapping[str, str]]:
@@ -211,6 +222,12 @@ class ClusterView:
         if key not in self._namespaces_by_selector:
             self._namespaces_by_selector[key] = self._select_namespaces(selector)
         return self._namespaces_by_selector[key]
+
+    def may_select_namespace(self, selector: Selector, name: str) -> bool:
+        """Return whether `selector` may match a namespace. Only its manifest shows all of its labels."""
+        if self.get("Namespace", "", name) is None:
+            selector = selectors.restrict_to_key(selector, labels.NAMESPACE_NAME)
+        return selectors.matches(selector, self.namespace_labels.get(name, {labels.NAMESPACE_NAME: name}))
 
     def _select_namespaces(self, selector: Selector) -> list[str]:
         indexes = self._namespace_indexes
@@ -295,13 +312,6 @@ class ClusterView:
 
 def _pod_template(manifest: Manifest, owner: ObjectId) -> PodTemplate | None:
     return pod_template(owner, manifest)
-
-
-@lru_cache(maxsize=1 << 14)
-def object_id(kind: str, namespace: str, name: str) -> ObjectId:
-    """Return the identity of an object whose kind is in the form of `qualified_kind`."""
-    kind, _, group = kind.partition(".")
-    return ObjectId(group=group, kind=kind, namespace=namespace, name=name)
 
 
 def pod_matches(selector: Selector, pod: PodTemplate) -> bool:

@@ -8,9 +8,10 @@ from functools import cached_property
 from typing import Any, Final, Literal
 
 from charts_py.contract.accessors import entries, mapping, mappings, number, string_map, text
-from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.pod_templates import TEMPLATE_FIELDS
-from charts_py.validation.checks.rule import suggest
+from charts_py.contract.finding import Finding
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.workload_kinds import LONG_RUNNING, WORKLOAD_KINDS
+from charts_py.validation.checks.rule import suggest, violation
 
 Role = Literal["main", "sidecar", "init", "ephemeral"]
 _ROLES: Final[Mapping[str, Role]] = {
@@ -20,8 +21,6 @@ _ROLES: Final[Mapping[str, Role]] = {
 }
 CONTAINERS: Final = f"{'|'.join(_ROLES)}[]"
 """The path to all containers of a pod, in the syntax of `walk`."""
-
-LONG_RUNNING: Final = {"Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Rollout"}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -64,7 +63,7 @@ class PodTemplate:
     @property
     def long_running(self) -> bool:
         """Whether the pods run indefinitely, unlike those of a Job or a bare Pod."""
-        return self.owner.kind in LONG_RUNNING
+        return qualified_kind(self.owner) in LONG_RUNNING
 
     @cached_property
     def service_account(self) -> str:
@@ -82,12 +81,13 @@ class PodTemplate:
             for name, number_, port_protocol in self.ports
         )
 
-    def container_problem(self, name: str) -> str:
-        """Return an error message if the pod has no container called `name`, or an empty string if it has."""
-        available = [container.name for container in self.containers]
-        if name in available:
-            return ""
-        return f"{self.owner} has no container {name!r}{suggest(name, available)}. Correct the name."
+    def check_container(self, owner: ObjectId, field: str, name: str) -> Iterator[Finding]:
+        """Yield a finding if the pod has no container with the name in `field` of `owner`."""
+        names = [container.name for container in self.containers]
+        if name not in names:
+            problem = f"{self.owner} has no container {name!r}{suggest(name, names)}"
+            fix = "correct the name"
+            yield violation(owner, field, problem, fix, target=self.owner, missing=name, candidates=names)
 
     def port_list(self) -> str:
         return format_ports((name, port) for name, port, _ in self.ports)
@@ -99,9 +99,22 @@ def format_ports(ports: Iterable[tuple[str, int | None]]) -> str:
 
 def pod_template(owner: ObjectId, manifest: Manifest) -> PodTemplate | None:
     """Return the pod template of `manifest`, or None if the object creates no pods."""
-    path = TEMPLATE_FIELDS.get((owner.group, owner.kind))
-    template = {} if path is None else mapping(manifest, *path)
-    if path is None or not (spec := mapping(template, "spec")):
+    kind = WORKLOAD_KINDS.get(qualified_kind(owner))
+    return None if kind is None else _template_at(kind.template, owner, manifest)
+
+
+def embedded_pod_template(owner: ObjectId, manifest: Manifest) -> PodTemplate | None:
+    """Return the pod template of a kind that is not in `WORKLOAD_KINDS`, such as a Knative Service."""
+    if qualified_kind(owner) in WORKLOAD_KINDS:
+        return None
+    pod = _template_at(("spec", "template"), owner, manifest)
+    return pod if pod is not None and pod.containers else None
+
+
+def _template_at(path: tuple[str, ...], owner: ObjectId, manifest: Manifest) -> PodTemplate | None:
+    template = mapping(manifest, *path)
+    spec = mapping(template, "spec")
+    if not spec:
         return None
     field = ".".join(path)
     return PodTemplate(

@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any
 
+from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import ObjectId
 
 if TYPE_CHECKING:
-    from charts_py.contract.settings.checks import Checks, Level
+    from charts_py.contract.settings.checks import Checks
 
-Problem = tuple[ObjectId, str, str]
-"""The object, the field and the error message."""
-Check = Callable[[Any], Iterable[Problem]]
+Check = Callable[[Any], Iterable[Finding]]
 """A function that inspects a ClusterView or an ArgoView."""
 
 
@@ -48,15 +47,18 @@ class Rule:
     refused: bool = False
     """Whether Argo CD or the API server refuses the object: an error in `validate`, a danger in `diff`."""
 
-    def level(self, checks: Checks) -> Level:
+    def findings(self, view: Any, cluster: str = "") -> Iterator[Finding]:
+        return (replace(finding, rule=self.id, cluster=cluster) for finding in self.check(view))
+
+    def level(self, checks: Checks) -> Severity:
         """Return the severity of a finding about a user's object."""
         if self.severity is RuleSeverity.ERROR:
-            return "error"
+            return Severity.ERROR
         if configured := checks.rules.get(self.id):
-            return configured
+            return Severity(configured)
         if self.severity in (RuleSeverity.STYLE, RuleSeverity.REFERENCE):
-            return checks.style
-        return "warning" if self.severity is RuleSeverity.ADVICE else "error"
+            return Severity(checks.style)
+        return Severity.WARNING if self.severity is RuleSeverity.ADVICE else Severity.ERROR
 
 
 def rule(
@@ -68,6 +70,34 @@ def rule(
         return Rule(rule_id, severity, " ".join((check.__doc__ or "").split()), check, per_object, refused)
 
     return decorate
+
+
+def violation(
+    identity: ObjectId,
+    field: str,
+    problem: str,
+    fix: str = "",
+    *,
+    target: ObjectId | None = None,
+    missing: object = "",
+    candidates: Iterable[object] = (),
+    rejected: Iterable[str] = (),
+) -> Finding:
+    """Return what a rule yields. `Rule.findings` adds the rule and the cluster.
+
+    With a `fix`, both texts are clauses without a final period. `Finding` describes the facts.
+    """
+    return Finding(
+        "",
+        problem,
+        fix,
+        object=identity,
+        field=field,
+        target=target,
+        missing=str(missing),
+        candidates=tuple(map(str, candidates)),
+        rejected=tuple(rejected),
+    )
 
 
 def suggest(name: str, available: Sequence[str]) -> str:

@@ -2,46 +2,44 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import Any, Final
+from collections.abc import Iterator
+from typing import Final
 
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import mapping, mappings, text, value_at, walk
-from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.finding import Finding
+from charts_py.contract.manifest import Manifest, ObjectId, object_id, qualified_kind
 from charts_py.contract.third_party import minor_number
-from charts_py.validation.checks.cluster_view import ClusterView, object_id
-from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+from charts_py.contract.workload_kinds import (
+    AUTOSCALER_KINDS,
+    HPA,
+    LONG_RUNNING,
+    REPLICATED,
+    VPA,
+    autoscaler_kind,
+    scale_target,
+    target_field,
+    template_owner,
+)
+from charts_py.validation.checks.cluster_view import ClusterView
+from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 
-HPA, VPA = "HorizontalPodAutoscaler.autoscaling", "VerticalPodAutoscaler.autoscaling.k8s.io"
-AUTOSCALERS: Final = f"{HPA} {VPA}"
+HORIZONTAL: Final = " ".join(AUTOSCALER_KINDS)
+AUTOSCALERS: Final = f"{HORIZONTAL} {VPA}"
 REGION: Final = f"NovaCronRegion.{names.API_GROUP}"
 
 CUSTOM_METRICS: Final = "v1beta1.custom.metrics.k8s.io"
 """The APIService that serves the metrics that pods export."""
 
 
-def scale_target(autoscaler: ObjectId, manifest: Manifest) -> ObjectId:
-    """Return the object that an HPA or VPA scales, whether or not it exists."""
-    return _resolve_reference(mapping(manifest, *target_field(autoscaler).split(".")), autoscaler.namespace)
-
-
-def target_field(autoscaler: ObjectId) -> str:
-    return "spec.scaleTargetRef" if autoscaler.kind == "HorizontalPodAutoscaler" else "spec.targetRef"
-
-
-def _resolve_reference(reference: Mapping[str, Any], namespace: str) -> ObjectId:
-    group, kind = text(reference, "apiVersion").rpartition("/")[0], text(reference, "kind")
-    return ObjectId(group=group, kind=kind, namespace=namespace, name=text(reference, "name"))
-
-
-def template_owner(view: ClusterView, workload: ObjectId) -> ObjectId:
-    """Return the object with the pod template of `workload`. A Rollout may use a Deployment's template."""
-    reference = mapping(view.by_id.get(workload), "spec", "workloadRef")
-    return _resolve_reference(reference, workload.namespace) if reference else workload
+def scaled_template(view: ClusterView, autoscaler: ObjectId, manifest: Manifest) -> ObjectId:
+    """Return the object with the template of the pods that an autoscaler scales."""
+    target = scale_target(autoscaler, manifest)
+    return template_owner(target, view.by_id.get(target))
 
 
 @rule("scale-target-missing", RuleSeverity.REFERENCE)
-def scale_target_missing(view: ClusterView) -> Iterator[Problem]:
+def scale_target_missing(view: ClusterView) -> Iterator[Finding]:
     """Every autoscaler targets a workload that exists in its namespace."""
     for identity, manifest in view.of_kinds(AUTOSCALERS):
         if any(text(metric, "type") == "Pods" for metric in mappings(manifest, "spec", "metrics")):
@@ -53,15 +51,15 @@ def scale_target_missing(view: ClusterView) -> Iterator[Problem]:
 
 
 @rule("scale-container-missing", RuleSeverity.REFERENCE)
-def scale_container_missing(view: ClusterView) -> Iterator[Problem]:
+def scale_container_missing(view: ClusterView) -> Iterator[Finding]:
     """Every container that an autoscaler names is one of its target's containers."""
     for identity, manifest in view.of_kinds(AUTOSCALERS):
-        pod = view.template_of(template_owner(view, scale_target(identity, manifest)))
+        pod = view.template_of(scaled_template(view, identity, manifest))
         if pod is None:
             continue
         for field, name in walk(manifest, _CONTAINER_NAME_PATHS):
-            if text(name) not in ("", "*") and (message := pod.container_problem(name)):
-                yield identity, field, message
+            if text(name) not in ("", "*"):
+                yield from pod.check_container(identity, field, name)
 
 
 _CONTAINER_NAME_PATHS: Final = (
@@ -70,78 +68,77 @@ _CONTAINER_NAME_PATHS: Final = (
 ACTIVE_VPA_MODES: Final = frozenset(["Auto", "Recreate", "Initial", "InPlaceOrRecreate", "InPlace"])
 """The update modes in which a VPA sets the requests of pods. "Off" only makes recommendations."""
 
-REPLICATED_KINDS: Final = "Deployment.apps StatefulSet.apps ReplicaSet.apps Rollout.argoproj.io"
-
 
 @rule("replicas-owned-elsewhere", RuleSeverity.STYLE)
-def replicas_owned_elsewhere(view: ClusterView) -> Iterator[Problem]:
-    """No workload sets spec.replicas if an HPA or the operator manages its replica count."""
+def replicas_owned_elsewhere(view: ClusterView) -> Iterator[Finding]:
+    """No workload sets spec.replicas if an autoscaler or the operator manages its replica count."""
     owners: dict[ObjectId, str] = {}
-    for hpa, manifest in view.of_kinds(HPA):
-        target = scale_target(hpa, manifest)
-        owners |= {template_owner(view, target): str(target), target: str(hpa)}
-    for identity, manifest in view.of_kinds(REPLICATED_KINDS):
+    for autoscaler, manifest in view.of_kinds(HORIZONTAL):
+        target = scale_target(autoscaler, manifest)
+        owners |= {scaled_template(view, autoscaler, manifest): str(target), target: str(autoscaler)}
+    for identity, manifest in view.of_kinds(" ".join(REPLICATED)):
         if identity.kind == "StatefulSet" and identity.name == names.CONSENSUS:
             owners[identity] = "the operator, from dwcp.acp.nodes"
         if identity in owners and value_at(manifest, "spec", "replicas") is not None:
-            message = (
-                f"the replica count is set by {owners[identity]}, and Argo CD would reset it on every "
-                "sync. Remove the field. If the workload already runs, that alone scales it to one pod: "
-                'first follow "Replace replicas with an autoscaler" in the Argo CD guide.'
+            problem = (
+                f"the replica count is set by {owners[identity]}, and Argo CD would reset it on every sync"
             )
-            yield identity, "spec.replicas", message
+            fix = (
+                "remove the field. If the workload already runs, that alone scales it to one pod: first "
+                'follow "Replace replicas with an autoscaler" in the Argo CD guide'
+            )
+            yield violation(identity, "spec.replicas", problem, fix)
 
 
 @rule("scale-target-shared", RuleSeverity.STYLE)
-def scale_target_shared(view: ClusterView) -> Iterator[Problem]:
-    """No two autoscalers of one kind have the same target."""
-    for kind in (HPA, VPA):
+def scale_target_shared(view: ClusterView) -> Iterator[Finding]:
+    """No workload has two horizontal autoscalers, or two VPAs."""
+    for kinds in (HORIZONTAL, VPA):
         first: dict[ObjectId, ObjectId] = {}
-        for identity, manifest in view.of_kinds(kind):
+        for identity, manifest in view.of_kinds(kinds):
             target = scale_target(identity, manifest)
             other = first.setdefault(target, identity)
             if other != identity:
-                message = (
-                    f"{target} is already scaled by {other}, so the two autoscalers would conflict. Remove "
-                    "one of them."
+                problem = f"{target} is already scaled by {other}, so the two autoscalers would conflict"
+                yield violation(
+                    identity, target_field(identity), problem, "remove one of them", rejected=[str(target)]
                 )
-                yield identity, target_field(identity), message
 
 
 @rule("vpa-beside-hpa", RuleSeverity.STYLE)
-def vpa_beside_hpa(view: ClusterView) -> Iterator[Problem]:
-    """No VPA changes the resource requests of a workload that an HPA scales."""
-    scaled = {scale_target(identity, manifest): identity for identity, manifest in view.of_kinds(HPA)}
+def vpa_beside_hpa(view: ClusterView) -> Iterator[Finding]:
+    """No VPA changes the resource requests of a workload that an HPA or a ScaledObject scales."""
+    scaled = {scale_target(identity, manifest): identity for identity, manifest in view.of_kinds(HORIZONTAL)}
     for identity, manifest in view.of_kinds(VPA):
         mode = text(manifest, "spec", "updatePolicy", "updateMode") or "Auto"
         target = scale_target(identity, manifest)
         if target in scaled and mode in ACTIVE_VPA_MODES:
-            message = (
-                f'mode "{mode}" changes the resource requests that {scaled[target]} uses to scale '
-                f'{target}. Use "Off", which only makes recommendations.'
+            problem = (
+                f'mode "{mode}" changes the resource requests that {scaled[target]} uses to scale {target}'
             )
-            yield identity, "spec.updatePolicy.updateMode", message
+            fix = 'use "Off", which only makes recommendations'
+            yield violation(identity, "spec.updatePolicy.updateMode", problem, fix)
 
 
 @rule("workload-selectors-overlap", RuleSeverity.STYLE)
-def workload_selectors_overlap(view: ClusterView) -> Iterator[Problem]:
+def workload_selectors_overlap(view: ClusterView) -> Iterator[Finding]:
     """No workload's selector matches the pods of another workload, as their controllers could conflict."""
-    for identity, manifest in view.of_kinds(f"{REPLICATED_KINDS} DaemonSet.apps"):
+    for identity, manifest in view.of_kinds(" ".join(LONG_RUNNING)):
         selector = mapping(manifest, "spec", "selector")
         if selectors.is_empty(selector):
             continue
         for pod in view.matching_pods(selector, [identity.namespace]):
-            if pod.owner != identity:
-                message = (
-                    f"{selectors.render(selector)} also selects the pods of {pod.owner}. Give each workload "
-                    "a unique label value. A selector is immutable, so an existing workload must be "
-                    "replaced."
+            if pod.owner not in (identity, template_owner(identity, manifest)):
+                problem = f"{selectors.render(selector)} also selects the pods of {pod.owner}"
+                fix = (
+                    "give each workload a unique label value. A selector is immutable, so an existing "
+                    "workload must be replaced"
                 )
-                yield identity, "spec.selector", message
+                yield violation(identity, "spec.selector", problem, fix)
 
 
 @rule("pdb-overlap", RuleSeverity.STYLE)
-def pdb_overlap(view: ClusterView) -> Iterator[Problem]:
+def pdb_overlap(view: ClusterView) -> Iterator[Finding]:
     """No pod is selected by two PodDisruptionBudgets, because the eviction API never evicts such a pod."""
     budgets: dict[ObjectId, list[ObjectId]] = {}
     for identity, manifest in view.of_kinds("PodDisruptionBudget.policy"):
@@ -150,25 +147,27 @@ def pdb_overlap(view: ClusterView) -> Iterator[Problem]:
     for pod in view.pods:
         owners = list(dict.fromkeys(budgets.get(pod.owner, ())))
         for identity in owners[1:]:
-            message = (
-                f"the pods of {pod.owner} are also covered by {owners[0]}. A pod with two budgets cannot "
-                "be evicted, which blocks node drains. Remove one budget."
+            problem = (
+                f"the pods of {pod.owner} are also covered by {owners[0]}. A pod with two budgets cannot be "
+                "evicted, which blocks node drains"
             )
-            yield identity, "spec.selector", message
+            yield violation(
+                identity, "spec.selector", problem, "remove one budget", rejected=[str(pod.owner)]
+            )
 
 
 @rule("hpa-bounds-invalid", RuleSeverity.ERROR, refused=True)
-def hpa_bounds_invalid(view: ClusterView) -> Iterator[Problem]:
-    """Every HPA has 1 <= minReplicas <= maxReplicas, unless it can scale to zero."""
-    for identity, manifest in view.of_kinds(HPA):
-        low, high = value_at(manifest, "spec", "minReplicas"), value_at(manifest, "spec", "maxReplicas")
-        low = 1 if low is None or (low == 0 and _can_scale_to_zero(view, manifest)) else low
-        if isinstance(low, int) and isinstance(high, int) and not 1 <= low <= high:
-            message = (
-                f"minReplicas {low} and maxReplicas {high} are not a valid range. minReplicas must be at "
-                "least 1 and at most maxReplicas."
-            )
-            yield identity, "spec.minReplicas", message
+def hpa_bounds_invalid(view: ClusterView) -> Iterator[Finding]:
+    """No autoscaler's minimum exceeds its maximum. An HPA's is at least 1, unless it can scale to zero."""
+    for identity, manifest in view.of_kinds(HORIZONTAL):
+        kind = autoscaler_kind(manifest)
+        minimum, maximum = kind.minimum.field, kind.maximum.field
+        low, high = kind.minimum.of(manifest), value_at(manifest, "spec", maximum)
+        lowest = 0 if _can_scale_to_zero(view, manifest) else kind.minimum.default
+        if isinstance(high, int) and not lowest <= low <= high:
+            problem = f"{minimum} {low} and {maximum} {high} are not a valid range"
+            fix = f"set {minimum} to at least {lowest} and at most {maximum}"
+            yield violation(identity, f"spec.{minimum}", problem, fix, rejected=[str(high)])
 
 
 def _can_scale_to_zero(view: ClusterView, autoscaler: Manifest) -> bool:
@@ -182,7 +181,7 @@ API_BOUNDS: Final = range(3, 101)
 
 
 @rule("api-replicas-out-of-range", RuleSeverity.STYLE)
-def api_replicas_out_of_range(view: ClusterView) -> Iterator[Problem]:
+def api_replicas_out_of_range(view: ClusterView) -> Iterator[Finding]:
     """Project policy: the API runs 3 to 100 pods.
 
     It may run 1 to 100 if it has no public host or the region has a single consensus voter.
@@ -204,8 +203,5 @@ def api_replicas_out_of_range(view: ClusterView) -> Iterator[Problem]:
                 if value < minimum
                 else "the rest of the region is not sized for more API pods"
             )
-            message = (
-                f"{value} is outside the range {minimum} to {API_BOUNDS.stop - 1}: {reason}. Set "
-                f"api.{field} to a value in that range."
-            )
-            yield identity, f"spec.{field}", message
+            problem = f"{value} is outside the range {minimum} to {API_BOUNDS.stop - 1}: {reason}"
+            yield violation(identity, f"spec.{field}", problem, f"set api.{field} to a value in that range")
