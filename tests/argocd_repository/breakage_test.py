@@ -551,3 +551,14 @@ def test_malformed_quantity_in_a_rollout_is_a_danger(repository):
     valid, invalid = ({**web(), "apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout"} for _ in range(2))
     invalid["spec"]["template"]["spec"]["containers"][0]["resources"] = {"limits": {"memory": "512MB"}}
     assert risks(compare(repository, [valid], [invalid])) == {"danger object-refused Rollout"}
+
+
+def test_scaled_object_does_not_count_as_the_creator_of_missing_pods(repository):
+    scaler = {
+        "apiVersion": "keda.sh/v1alpha1",
+        "kind": "ScaledObject",
+        "metadata": {"name": "web"},
+        "spec": {"scaleTargetRef": {"name": "web"}},
+    }
+    report = compare(repository, [web(), scaler], [web(), scaler, worker("web-v2")])
+    assert risks(report) == {"warning finding-introduced Deployment"}

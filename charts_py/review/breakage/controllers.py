@@ -6,7 +6,8 @@ from typing import Final
 
 from charts_py.contract.accessors import mapping, value_at, walk, walk_mappings
 from charts_py.contract.kinds import is_built_in
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.workload_kinds import AUTOSCALER_KINDS
 from charts_py.validation.checks.secret_producers import declared_secret
 
 _PASSIVE_GROUPS: Final = ("argoproj.io", "istio.io", "cilium.io", "traefik.io", "autoscaling.k8s.io")
@@ -27,7 +28,7 @@ _COPY_ANNOTATIONS: Final = ("reflector.v1.k8s.emberstack.com/", "replicator.v1.m
 
 def is_run_by_operator(identity: ObjectId) -> bool:
     """Return whether an operator may create workloads, volumes or other unknown objects for it."""
-    if is_built_in(identity.group):
+    if is_built_in(identity.group) or qualified_kind(identity) in AUTOSCALER_KINDS:
         return False
     return not (identity.group.endswith(_PASSIVE_GROUPS) or identity.kind.endswith(_PASSIVE_KINDS))
 
