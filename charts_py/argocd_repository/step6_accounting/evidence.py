@@ -58,6 +58,7 @@ def collect_evidence(
             is_excluded=new.settings.excludes(path),
             is_manifest=_is_manifest(old, path) or _is_manifest(new, path),
             is_template=old.is_chart_template(path) or new.is_chart_template(path),
+            is_invalid=new.is_plain_file(path) and path in new.manifest_paths and bool(new.file(path).errors),
             failures=failures.get(path, ()),
             likely_readers=_obstacles(likely, path),
             possible_readers=_obstacles(possible, path),

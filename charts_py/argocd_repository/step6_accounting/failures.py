@@ -30,6 +30,7 @@ from charts_py.argocd_repository.step6_accounting.missing_clusters import (
 )
 from charts_py.contract.accessors import text
 from charts_py.contract.grouping import group_by
+from charts_py.fleet.problem import headline
 from charts_py.renderers.errors import NotFetchedError, NotRenderedError
 from charts_py.renderers.objects import UnreadInput
 from charts_py.renderers.plugins import UnmappedPluginError
@@ -214,11 +215,15 @@ def _unreadable_roots(selection: Selection, placement: ClusterPlacement) -> Iter
         paths.update(placement.loose_paths(revision))
         paths.update(definition.path for definition in revision.definitions)
 
+    before, after = selection.revisions
     for path in paths & selection.changed_paths:
-        is_invalid = any(
-            path in each.roots and each.contents.file(path).errors for each in selection.revisions
-        )
-        if (is_invalid and path not in selection.repaired_files) or selection.changed_template_kinds(path):
+        if path in after.roots and (errors := after.contents.file(path).errors):
+            reason = f"Argo CD cannot read the file: {headline(errors[0].in_file(path))}"
+            yield Failure({path}, EvaluationGap(reason=reason, remedy=f"fix the file, or {EXCLUDE_ADVICE}"))
+            continue
+
+        was_invalid = path in before.roots and before.contents.file(path).errors
+        if (was_invalid and path not in selection.repaired_files) or selection.changed_template_kinds(path):
             obstacle = EvaluationGap(
                 reason="the file has a document that is a template, a patch, encrypted or invalid",
                 remedy=f"commit final manifests, or {EXCLUDE_ADVICE}",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
 from charts_py.argocd_repository.revision import RepositoryRevision
 from charts_py.argocd_repository.step1_git_tree.snapshot import is_below
@@ -10,7 +10,7 @@ from charts_py.argocd_repository.step3_applications.expansion import ARGOCD_KIND
 from charts_py.argocd_repository.step5_objects.placement import PlacedManifest
 from charts_py.argocd_repository.step5_objects.selection import Outcome, Selection
 from charts_py.argocd_repository.step6_accounting import notes, suggestions
-from charts_py.argocd_repository.step6_accounting.file_states import Evidence, decide
+from charts_py.argocd_repository.step6_accounting.file_states import Evidence, decide, may_hide_fault
 from charts_py.argocd_repository.waivers import waiver_of_entry
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.grouping import group_by
@@ -26,7 +26,7 @@ from charts_py.review.waivers import waive_risks
 
 def build_report(
     selection: Selection,
-    all_evidence: Iterable[Evidence],
+    all_evidence: Sequence[Evidence],
     changed: Sequence[PlacedManifest],
     verdicts: Sequence[Verdict],
     *,
@@ -61,6 +61,8 @@ def build_report(
             if obstacle.suggestion and not waiver_of_entry(entry, after.contents.settings):
                 suggested.append(obstacle.suggestion)
 
+    changed_files = [evidence for evidence in all_evidence if evidence.path in selection.changed_paths]
+    safe = [each for each in set(suggested) if not any(may_hide_fault(each, file) for file in changed_files)]
     return Report(
         verdicts=verdicts,
         files=files,
@@ -68,7 +70,7 @@ def build_report(
         not_evaluated=sorted(not_evaluated),
         risks=[*_broken_risks(known[Outcome.BROKEN], after), *_repair_risks(known[Outcome.REPAIRED])],
         notes=list(notes.change_notes(selection, changed, files, full=full)),
-        suggested_settings=suggestions.settings_text(suggested),
+        suggested_settings=suggestions.settings_text(safe),
         location_noun="Cluster",
     )
 

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from charts_py.argocd_repository import settings
+from charts_py.argocd_repository.step1_git_tree.snapshot import is_below
 from charts_py.argocd_repository.step5_objects.selection import Outcome
 from charts_py.argocd_repository.step6_accounting.suggestions import Suggestion
 from charts_py.review.model import ChangedFile, FileState
@@ -33,6 +34,8 @@ class Evidence:
     is_excluded: bool = False
     is_manifest: bool = False
     is_template: bool = False
+    is_invalid: bool = False
+    """Whether it is a plain manifest that Argo CD could not read after the change."""
     failures: Sequence[EvaluationGap] = ()
     """The known readers of the file whose result is unknown."""
     likely_readers: Sequence[EvaluationGap] = ()
@@ -82,6 +85,16 @@ def decide(evidence: Evidence) -> Decision:
     if evidence.is_manifest:
         return _decision(evidence, FileState.NOT_DEPLOYED, "no Application in this repository syncs it")
     return _decision(evidence, FileState.NOT_DEPLOYED, "it is not a manifest, and no source reads it")
+
+
+def may_hide_fault(suggestion: Suggestion, evidence: Evidence) -> bool:
+    """Return whether a setting would exempt a changed file that is invalid or may be deployed."""
+    if not suggestion.excluded_path:
+        return False
+    readers = [*evidence.likely_readers, *evidence.possible_readers]
+    if is_below(evidence.path, suggestion.excluded_path):
+        return evidence.is_invalid or any(reader.suggestion != suggestion for reader in readers)
+    return evidence.is_invalid and any(reader.suggestion == suggestion for reader in readers)
 
 
 def _not_evaluated(evidence: Evidence, obstacles: Sequence[EvaluationGap]) -> Decision:

@@ -20,10 +20,11 @@ class Suggestion(NamedTuple):
     key: str
     entry: str
     """In JSON, so that equal suggestions can be merged."""
+    excluded_path: str = ""
 
 
 def exclusion(path: str) -> Suggestion:
-    return Suggestion("exclude", json.dumps(glob.escape(path)))
+    return Suggestion("exclude", json.dumps(glob.escape(path)), excluded_path=path)
 
 
 def plugin(settings: PluginSettings) -> Suggestion:
