@@ -233,6 +233,11 @@ class RiskRule(StrEnum):
         DANGER,
         "After the change, Argo CD or Kubernetes refuses an object, its pods or its Application.",
     )
+    OBJECT_REPEATED = (
+        "object-repeated",
+        DANGER,
+        "One source starts to define an object in several ways, and Argo CD applies only the last.",
+    )
     OBJECT_SHARED = "object-shared", DANGER, "Several Argo CD Applications start to sync the same object."
     OLD_CONFIG_IN_USE = (
         "old-config-in-use",

@@ -2,7 +2,15 @@
 
 import pytest
 
-from tests.argocd_repository.manifests import SHOP, application, crd, dangers, deployment, waiver
+from tests.argocd_repository.manifests import (
+    SHOP,
+    application,
+    application_set,
+    crd,
+    dangers,
+    deployment,
+    waiver,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -23,7 +31,7 @@ def ownership(report):
     ratings = []
     for verdict in report["verdicts"]:
         for risk in verdict["risks"]:
-            if risk["rule"] in ("object-shared", "application-changed"):
+            if risk["rule"] in ("object-shared", "object-repeated", "application-changed"):
                 ratings.append(f"{risk['severity']} {risk['rule']}")
     return ratings
 
@@ -84,6 +92,50 @@ def test_new_object_of_two_applications_is_rated_by_its_type(repository, manifes
     assert ownership(repository.diff(FIRST, changes)) == expected
 
 
+@pytest.mark.parametrize(
+    ("before", "copy", "expected"),
+    [
+        (FIRST, deployment(3), {"danger object-repeated"}),
+        (FIRST, deployment(), set()),
+        ({**FIRST, "out/shop/copy.yaml": deployment(4)}, deployment(3), set()),
+    ],
+    ids=["different", "equal", "already repeated"],
+)
+def test_second_definition_in_one_source_is_a_danger_if_it_differs(repository, before, copy, expected):
+    assert set(ownership(repository.diff(before, {"out/shop/copy.yaml": copy}))) == expected
+
+
+def test_chart_that_renders_an_applicationset_twice_names_both_templates(repository, tools):
+    first, second = (
+        application_set({"list": {"elements": [{}]}}, application(f"out/{name}", name=name)) for name in "ab"
+    )
+    before = {
+        "out/apps/shop.yaml": application(cluster="in-cluster"),
+        "out/shop/Chart.yaml": {"apiVersion": "v2", "name": "shop", "version": "1.0.0"},
+        "out/shop/templates/a.yaml": first,
+        "out/a/web.yaml": deployment(name="a"),
+        "out/b/web.yaml": deployment(name="b"),
+    }
+    report = repository.diff(before, {"out/shop/templates/b.yaml": second})
+    assert "object-repeated" in dangers(report)
+    assert "in out/shop/templates/a.yaml and out/shop/templates/b.yaml" in str(report)
+
+
+def test_copied_applicationset_below_the_same_root_is_not_taken_for_another_cluster(repository):
+    def applications(name):
+        return application_set({"list": {"elements": [{"name": name}]}}, application(f"out/{name}"))
+
+    before = {
+        **SHOP,
+        "out/root.yaml": application("out/apps", name="root", cluster="in-cluster"),
+        "out/apps/all.yaml": applications("shop"),
+        "out/apps/more.yaml": application("out/more", name="more", cluster="in-cluster"),
+        "out/more/web.yaml": deployment(name="more"),
+        "out/blog/web.yaml": deployment(name="blog"),
+    }
+    assert "object-shared" in dangers(repository.diff(before, {"out/more/all.yaml": applications("blog")}))
+
+
 def test_same_name_in_another_cluster_is_not_shared(repository):
     changes = {**COPY, "out/apps/copy.yaml": application("out/copy", name="copy", cluster="us")}
     assert not ownership(repository.diff(FIRST, changes))
@@ -122,6 +174,22 @@ def test_danger_without_an_application_prints_the_exclusion_that_removes_it(repo
 
     before = {**dict.fromkeys(draft), SETTINGS: report["suggested_settings"]}
     assert not dangers(repository.diff(before, draft))
+
+
+def test_invalid_file_gets_its_error_printed_instead_of_an_exclusion(repository):
+    invalid = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: a: b\n"
+    report = repository.diff(FIRST, {"out/drafts/config.yaml": invalid})
+    (entry,) = report["not_evaluated"]
+    assert "out/drafts/config.yaml:4" in entry["reason"]
+    assert (report["suggested_settings"], repository.diff_exit_code()) == ("", 1)
+
+
+def test_no_exclusion_for_a_danger_that_an_applicationset_may_deploy(repository):
+    generator = {"plugin": {"configMapRef": {"name": "teams"}}}
+    teams = application_set(generator, application("out/teams/{{team}}", name="{{team}}"))
+    report = repository.diff({**FIRST, "out/apps/teams.yaml": teams}, {"out/teams/red/role.yaml": ROLE})
+    assert dangers(report)
+    assert not report["suggested_settings"]
 
 
 @pytest.mark.parametrize("before", [FIRST, SHOP])

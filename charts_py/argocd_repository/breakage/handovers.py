@@ -1,4 +1,4 @@
-"""Check an object that another Application starts to sync, even if the object does not change."""
+"""Check an object that gains another Application or definition, even if the object does not change."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from collections.abc import Hashable, Iterable, Sequence, Set
 
 from charts_py.application_sets.placeholders import has_placeholder
 from charts_py.argocd_repository.step3_applications.applications import DiscoveredApplication
+from charts_py.argocd_repository.step4_sources.targets import Target
 from charts_py.argocd_repository.step5_objects.cluster_roots import roots_by_name
 from charts_py.argocd_repository.step5_objects.placement import OFTEN_REPEATED, PlacedManifest
 from charts_py.contract.argocd.application import IN_CLUSTER
@@ -37,17 +38,50 @@ def sharing_groups(objects: Iterable[Sequence[PlacedManifest]]) -> set[frozenset
 def sharing_risks(
     old: Sequence[PlacedManifest], new: Sequence[PlacedManifest], old_groups: Set[frozenset[Hashable]]
 ) -> list[Finding]:
-    """Report an object that gains a further owner, given all its definitions in each revision."""
+    """Report an object that gains a further owner or version, given all its definitions in each revision."""
+    if len(new) < 2:
+        return []
+    name = str(new[0].key)
+    if "generateName" in new[0].manifest["metadata"] or RANDOM in name or has_placeholder(name):
+        return []  # The real names can differ.
+    return [*_further_owner(old, new, old_groups), *_further_version(old, new)]
+
+
+def _further_version(old: Sequence[PlacedManifest], new: Sequence[PlacedManifest]) -> list[Finding]:
+    """Argo CD's `NormalizeTargetObjects` keeps the last definition, and the sync succeeds with a warning."""
+    versions = _versions_in_one_source(new)
+    if len(versions) <= max(1, len(_versions_in_one_source(old))):
+        return []
+    files = " and ".join(sorted({placed.path for placed in versions}))
+    consequence = (
+        f"its source has {len(versions)} different definitions of it, in {files}, and Argo CD applies only "
+        "the last"
+    )
+    severity = Severity.WARNING if new[0].identity.kind in OFTEN_REPEATED else Severity.DANGER
+    return [Finding(RiskRule.OBJECT_REPEATED, consequence, "rename or remove the others", severity=severity)]
+
+
+def _versions_in_one_source(definitions: Sequence[PlacedManifest]) -> list[PlacedManifest]:
+    """Return the differing definitions of the source that has the most."""
+    by_source: dict[Target, list[PlacedManifest]] = {}
+    for placed in definitions:
+        if placed.target is not None and sync_phases(placed.manifest):
+            versions = by_source.setdefault(placed.target, [])
+            if all(each.manifest != placed.manifest for each in versions):
+                versions.append(placed)
+    return max(by_source.values(), key=len, default=[])
+
+
+def _further_owner(
+    old: Sequence[PlacedManifest], new: Sequence[PlacedManifest], old_groups: Set[frozenset[Hashable]]
+) -> list[Finding]:
     owners = _owners(new)
     if len(owners) < 2 or len(owners) <= len(_owners(old)):
         return []
     if not old and _group(owners) in old_groups:
         return []  # They overlapped before, so each new object of their common source would repeat the risk.
-    first = new[0]
-    name = str(first.key)
-    if "generateName" in first.manifest["metadata"] or RANDOM in name or has_placeholder(name):
-        return []  # The real names can differ.
 
+    first = new[0]
     fix = "change its name or namespace, or keep it in only one Application"
     severity = Severity.DANGER
     if first.identity.kind in OFTEN_REPEATED and all(each.manifest == first.manifest for each in new):

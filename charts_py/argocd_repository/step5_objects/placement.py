@@ -337,9 +337,11 @@ def _file_of_instance(application: DiscoveredApplication) -> str:
 
 def _is_name_collision(namesakes: Collection[DiscoveredApplication]) -> bool:
     """Return whether Applications have one name by mistake, and are not variants for several instances."""
-    parents = {application.definition.parent for application in namesakes}
-    if parents != {None}:
-        return len(parents) == 1
+    if any(application.definition.parent is not None for application in namesakes):
+        # Unless one deploys to another cluster, the descendants of an Application share its instance.
+        roots = [application.lineage[-1] for application in namesakes]
+        is_one_root = len({(root.file, root.identity, root.definition.installation) for root in roots}) == 1
+        return is_one_root and all(application.definition.parent is not None for application in namesakes)
     directories = {parent_of(application.file) for application in namesakes}
     namespaces = {application.namespace for application in namesakes}
     has_environment = any(is_named_like_environment(application.file) for application in namesakes)
