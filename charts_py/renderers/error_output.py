@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import base64
+import errno
 import json
+import os
 import re
 from collections import Counter
 from collections.abc import Iterable, Mapping
@@ -35,6 +37,11 @@ _ESCAPED_SPACE: Final = re.compile(r"\\+[nrt]")
 _WORD: Final = re.compile(r"[^\W_]+")
 _TERM: Final = re.compile(r"""[^\s"'`=:,\[\]{}()<>\\]{4,}""")
 """Tools quote, escape and split a value, so its parts are hidden separately."""
+_SYSTEM_ERRORS: Final = sorted(os.strerror(code).lower() for code in errno.errorcode)
+_SYSTEM_ERROR_OR_TERM: Final = re.compile(
+    rf"(?<=: )(?P<fixed>{'|'.join(map(re.escape, reversed(_SYSTEM_ERRORS)))})(?![^\s:'\"])|{_TERM.pattern}"
+)
+"""An error of the operating system quotes no input, even if a secret has one of its words."""
 _MIN_DISTINCT_WORD: Final = 6
 _COMMENT_OR_KEY: Final = re.compile(r"^[ \t-]*(#.*|[\w./-]+:(?=\s))", re.MULTILINE)
 
@@ -53,7 +60,9 @@ def error_message(stderr: bytes, inputs: Iterable[Input] = ()) -> str:
     secrets: set[str] = set()
     for each in inputs:
         secrets |= _secrets_of_file(each) if isinstance(each, bytes) else _secrets_of(each)
-    message = _TERM.sub(lambda term: _HIDDEN if _is_secret(term[0], secrets) else term[0], message)
+    message = _SYSTEM_ERROR_OR_TERM.sub(
+        lambda term: _HIDDEN if not term["fixed"] and _is_secret(term[0], secrets) else term[0], message
+    )
 
     message = " ".join(message.split()).removeprefix("Error: ")
     if len(message) > _MAX_LENGTH:  # The cause is usually at the end.
