@@ -20,6 +20,7 @@ from charts_py.review.entry_points import (
     entry_points,
     is_dwcp_gateway,
 )
+from charts_py.review.helm_values import VALUES_PATH
 from charts_py.review.model import ObjectReview
 from charts_py.review.rule_registry import on_apply
 
@@ -65,7 +66,8 @@ def _new_exposure(
         consequence = f"a Service of type {new.type}{where} is reachable from outside the cluster"
         findings.append((consequence, _restriction_advice(review, new)))
     if new.is_enabled and not old.is_enabled and _ROUTE_VALUES.search(path):
-        findings.append((f"the chart accepts requests from outside the cluster{where}", AUTHENTICATE_ADVICE))
+        subject = "the chart" if VALUES_PATH in path else "it"
+        findings.append((f"{subject} accepts requests from outside the cluster{where}", AUTHENTICATE_ADVICE))
     if new.external_ips - old.external_ips:
         consequence = f"the Service{where} receives the traffic for new external IP addresses"
         findings.append((consequence, "make sure that the addresses are yours"))

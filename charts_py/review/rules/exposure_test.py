@@ -170,6 +170,14 @@ def test_load_balancer_of_a_disabled_component_is_a_danger_only_once_it_is_enabl
     assert has_danger([off], [on])
 
 
+def test_only_helm_values_are_called_a_chart():
+    settings = {"ingress": {"enabled": True}}
+    (of_resource,) = risks([], [manifest("Dashboard.example.com", "web", {"spec": settings})])
+    (of_chart,) = risks([application({})], [application({"valuesObject": settings})])
+    assert of_resource.problem == "it accepts requests from outside the cluster (spec.ingress)"
+    assert of_chart.problem == "the chart accepts requests from outside the cluster (ingress)"
+
+
 def test_pod_rules_see_values_in_text():
     privileged = application({"values": "securityContext: {privileged: true}"})
     assert ratings([application({})], [privileged]) == {"danger pod-nearer-to-node"}

@@ -2,10 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import PurePosixPath
 from typing import Any, Final
 
-from charts_py.contract.accessors import mapping, named_entries, sequence, string_set, value_at
+from charts_py.contract.accessors import (
+    mapping,
+    mappings,
+    named_entries,
+    sequence,
+    string_set,
+    text,
+    value_at,
+)
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.risks import RiskRule
 from charts_py.review.model import ObjectReview
@@ -38,7 +47,9 @@ _LEVELS: Final = ("restricted", "baseline", "privileged")
 
 @on_apply
 def pods_gain_node_access(review: ObjectReview) -> Iterator[Finding]:
-    before, after = (set(_privileges(side)) for side in review.changed_configurations)
+    old, new = review.changed_configurations
+    before = set(_privileges(old))
+    after = set(_privileges({path: new[path] for path in new if not _was_accessible(path, old, new)}))
     gained = sorted({privilege for _, privilege in after - before})
     if any(privilege == "hostNetwork=true" for _, privilege in before & after):
         # A pod in the node's network can already listen on every port of the node.
@@ -50,6 +61,37 @@ def pods_gain_node_access(review: ObjectReview) -> Iterator[Finding]:
             consequence,
             "allow this only for pods that must manage the node",
         )
+
+
+def _was_accessible(
+    path: str, old: Mapping[str, Mapping[str, Any]], new: Mapping[str, Mapping[str, Any]]
+) -> bool:
+    """Return whether a path is that of a hostPath volume to which its pod already had as much access."""
+    if "hostPath" not in new[path]:
+        return False
+    pod_path = path.rpartition(".volumes[")[0]
+    old_pod, new_pod = old.get(pod_path, {}), new.get(pod_path, {})
+    old_containers = mappings(old_pod, "containers")
+    if any(value_at(each, "securityContext", "privileged") is True for each in old_containers):
+        return True  # Such a container can mount the node's disks.
+
+    directory = PurePosixPath(text(new[path], "hostPath", "path"))
+    if ".." in directory.parts:
+        return False
+    new_containers = [*mappings(new_pod, "initContainers"), *mappings(new_pod, "containers")]
+    is_read_only = all(mount.get("readOnly") is True for mount in _mounts(new[path], new_containers))
+    for volume in mappings(old_pod, "volumes"):
+        if (parent := text(volume, "hostPath", "path")) and directory.is_relative_to(parent):
+            for mount in _mounts(volume, old_containers):
+                is_whole = not mount.get("subPath") and not mount.get("subPathExpr")
+                if is_whole and (is_read_only or not mount.get("readOnly")):
+                    return True
+    return False
+
+
+def _mounts(volume: Mapping[str, Any], containers: Iterable[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
+    mounts = [mount for container in containers for mount in mappings(container, "volumeMounts")]
+    return [mount for mount in mounts if mount.get("name") == volume.get("name")]
 
 
 def _privileges(configuration: Mapping[str, Mapping[str, Any]]) -> Iterator[tuple[str, str]]:
