@@ -19,6 +19,7 @@ from charts_py.fleet.merge import setting_path
 from charts_py.fleet.problem import format_path
 from charts_py.inputs.credential_patterns import has_credential
 from charts_py.inputs.positions import KeyPath
+from charts_py.resources.additions import pod_setting
 from charts_py.validation.checks.rules.argocd import ARGOCD_CREDENTIAL
 
 if TYPE_CHECKING:
@@ -119,7 +120,10 @@ def _find_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
                 origin = file.origins.get(region, {}).get(finding.object)
                 if origin is not None and finding.field != PATCHES:
                     return Cause(file=origin[0], line=origin[1], column=1, path=finding.field)
-                return setting_cause(file, settings, setting_for_field(finding.object, finding.field))
+                setting = pod_setting(settings, finding.object.name, finding.field)
+                return setting_cause(
+                    file, settings, setting or setting_for_field(finding.object, finding.field)
+                )
             return _waiver_cause(file, finding)
     return None
 

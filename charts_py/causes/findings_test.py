@@ -55,3 +55,25 @@ def test_finding_in_user_manifest_is_traced_to_its_file_and_line(tmp_path: Path)
         "manifests/lab/a/more.yaml:1:1: data",
         "lab.yaml:3:11: regions[0].dwcp",
     ]
+
+
+@pytest.mark.parametrize(
+    ("pods", "expected"),
+    [
+        ("{tolerations: [{effect: NoSchedule}]}", "defaults.pods.tolerations"),
+        ("{api: {tolerations: [{effect: NoSchedule}]}}", "defaults.pods.api.tolerations"),
+        ("{tolerations: [{key: a}], api: {tolerations: [{effect: NoSchedule}]}}", "defaults.pods"),
+        ("{nodeSelector: {pool: a}, store: {tolerations: [{effect: NoSchedule}]}}", "regions[0].api"),
+    ],
+)
+def test_finding_in_a_pod_is_traced_to_the_setting_that_adds_the_field(
+    tmp_path: Path, pods: str, expected: str
+) -> None:
+    (tmp_path / "lab.yaml").write_text(
+        f"environment: lab\nversion: 3.0.0\ndefaults: {{pods: {pods}}}\nregions: [{{name: a}}]\n"
+    )
+    api = parse_object_id("Deployment.apps novacron/novacron-api")
+    field = "spec.template.spec.tolerations[2].key"
+    finding = Finding("field-invalid", "", cluster="lab/a", object=api, field=field)
+    (traced,) = with_causes([finding], read_sources(tmp_path))
+    assert str(traced.cause).endswith(f": {expected}")

@@ -34,6 +34,14 @@ _PODS_KEYS: Final = {
 }
 """The key under `pods` in the fleet file that applies to each workload."""
 
+_COPIED_POD_FIELDS: Final = {
+    "affinity": "affinity",
+    "imagePullSecrets": "image_pull_secrets",
+    "nodeSelector": "node_selector",
+    "tolerations": "tolerations",
+}
+"""The attribute of `PodAdditions` for each key that has the same name under `pods` and in a pod spec."""
+
 _POD_TEMPLATE_PATHS: Final = (
     ("template",),
     ("spec", "template"),
@@ -122,6 +130,21 @@ def variable_setting(region: Region, app: str, name: str) -> tuple[str, ...]:
     if key and name in getattr(region.pods, key).env:
         return ("pods", key, "env", name)
     return ("pods", "env", name)
+
+
+def pod_setting(region: Region, app: str, field: str) -> tuple[str, ...]:
+    """Return the path of the setting under `pods` that adds to a field of a workload, or () if none does.
+
+    The path is that of `pods` itself if both the common setting and the workload's own one add to the field.
+    """
+    name = next((step for step in re.split(r"[.\[]", field) if step in _COPIED_POD_FIELDS), None)
+    if name is None:
+        return ()
+    layers: dict[tuple[str, ...], PodAdditions] = {("pods", name): region.pods}
+    if key := _PODS_KEYS.get(app):
+        layers["pods", key, name] = getattr(region.pods, key)
+    paths = [path for path, layer in layers.items() if getattr(layer, _COPIED_POD_FIELDS[name])]
+    return ("pods",) if len(paths) > 1 else next(iter(paths), ())
 
 
 def user_manifests(region: Region) -> list[Manifest]:
