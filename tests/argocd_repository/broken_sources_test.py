@@ -133,3 +133,30 @@ def test_unchanged_root_that_needs_an_ignored_file_gets_its_exclusion_printed(re
 
     repository.diff({SETTINGS: report["suggested_settings"], **dict.fromkeys(draft)}, draft)
     assert repository.diff_exit_code() == 0
+
+
+INVALID = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: a: b\n"
+
+
+@pytest.mark.parametrize(
+    "remote",
+    [
+        {"resources": ["web.yaml", "https://example.com/team/base.git//web?ref=v1.0.0"]},
+        {"helmCharts": [{"name": "web", "repo": "https://charts.example.com", "version": "1.0.0"}]},
+    ],
+)
+def test_invalid_resource_breaks_a_source_whose_remote_part_is_unavailable(repository, remote):
+    generator = [{"name": "settings", "files": ["data.yaml"]}]
+    config = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "argocd-cm"}}
+    before = {
+        **KUSTOMIZED,
+        "apps/config.yaml": {**config, "data": {"kustomize.buildOptions": "--enable-helm"}},
+        KUSTOMIZATION: {"resources": ["web.yaml"], "configMapGenerator": generator, **remote},
+    }
+    report = repository.diff(before, {"out/shop/data.yaml": INVALID})
+    assert (report["risks"], not_evaluated(report)) == ([], {("out/shop/data.yaml", "shop")})
+
+    repository.write({"out/shop/web.yaml": INVALID})
+    report = repository.report()
+    assert outcome(repository, report) == ([("object-refused", "danger")], 1)
+    assert "out/shop/web.yaml is invalid: line 4" in str(report["risks"])

@@ -11,10 +11,11 @@ from typing import Final
 
 from charts_py.argocd_repository.revision import RepositoryRevision
 from charts_py.argocd_repository.step3_applications.applications import DiscoveredApplication, Owner
+from charts_py.argocd_repository.step4_sources.local_faults import newly_invalid_resource
 from charts_py.argocd_repository.step4_sources.targets import Target
 from charts_py.argocd_repository.step5_objects.placement import PlacedManifest
 from charts_py.contract.manifest import Manifest
-from charts_py.renderers.errors import NotRenderedError
+from charts_py.renderers.errors import NotFetchedError, NotRenderedError
 
 
 class Outcome(Enum):
@@ -133,6 +134,11 @@ class Selection:
             return
         if target.application and target.directory in revision.missing_directories(target.application):
             return  # The source is known to have no objects.
+
+        before, after = self.revisions
+        if revision is after and isinstance(error, NotFetchedError):
+            fault = newly_invalid_resource(target, before.contents, after.contents, self.changed_paths)
+            error = fault or error
 
         self._errors[target.owner] = error
         self._unknown_inputs |= target.inputs
