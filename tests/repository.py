@@ -74,7 +74,7 @@ class Repository:
         for name in ("fleet", "schemas", *(("generated", "argocd") if with_generated else ())):
             shutil.copytree(source / name, directory / name)
         for file in (directory / "fleet").glob("*.yaml"):
-            if only and file.stem != only:
+            if only and file.stem not in (only, "_all"):
                 file.unlink()
         return cls(root=directory)
 

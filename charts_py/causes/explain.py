@@ -279,8 +279,8 @@ def _row(
         entry = file.root.find(candidate)
         # The fleet's digest does not apply to a region that runs its own version.
         if entry is not None and (value is not None or entry.node.value is None):
-            line, column = entry.node.mark
-            origin = Origin(kind="file", file=file.source.file, line=line, column=column)
+            line, column, inherited_from = entry.node.mark
+            origin = Origin(kind="file", file=inherited_from or file.source.file, line=line, column=column)
             return Row(path=path, value=value, origin=origin)
     is_derived = default_text is not None and value not in (None, [])
     origin = Origin(kind="derived" if is_derived else "default", detail=default_text)

@@ -15,6 +15,7 @@ from charts_py.contract.finding import Cause
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import MissingToolError
 from charts_py.fleet.raw_file import RawFleetFile
+from charts_py.fleet.shared_file import environment_files
 from charts_py.inputs.documents import is_manifest_file
 from charts_py.inputs.git import read_file
 from charts_py.inputs.kustomizations import FILE_NAMES, find_references, read_regular_file
@@ -119,7 +120,7 @@ class ManifestCauses:
 
     def _other_scopes(self, environment: str, region: str) -> list[str]:
         file = self._fleet_file(environment)
-        fleet_files = path_checks.glob(self._root / "fleet", "*.yaml")
+        fleet_files = environment_files(self._root / "fleet")
         environments = {path.stem for path in fleet_files} - {environment}
         regions = {f"{environment}/{name}" for name in (file.regions if file else ()) if name != region}
         return [f"fleet/manifests/{name}/" for name in (*environments, *regions)]

@@ -58,11 +58,11 @@ def _diff(old: Any, new: Node, path: KeyPath, region: str | None) -> Iterator[Se
         return
     if path == _REGIONS and isinstance(old, list) and isinstance(new.value, list):
         yield from _diff_regions(old, new)
-    elif (old is ABSENT or isinstance(old, Mapping)) and isinstance(new.value, Mapping) and new.entries:
+    elif (old is ABSENT or isinstance(old, Mapping)) and isinstance(new.value, Mapping) and new.value:
         before: Mapping[Any, Any] = old if isinstance(old, Mapping) else {}
-        for key, entry in new.entries.items():
-            yield from _diff(before.get(key, ABSENT), entry.node, (*path, key), region)
-        for key in (key for key in before if key not in new.entries):
+        for key in new.value:
+            yield from _diff(before.get(key, ABSENT), new.entries[key].node, (*path, key), region)
+        for key in (key for key in before if key not in new.value):
             yield SettingChange(path=(*path, key), mark=new.mark, old=before[key], region=region)
     else:
         yield SettingChange(path=path, mark=new.mark, old=old, new=new.value, region=region)

@@ -6,6 +6,7 @@ from charts_py.causes.setting_changes import ABSENT, diff_settings, transplant_s
 from charts_py.fleet.merge import setting_path
 from charts_py.fleet.read import read_sources
 from charts_py.fleet.yaml_reader import read_yaml
+from charts_py.inputs.positions import Mark
 
 OLD = """\
 version: 3.0.0
@@ -96,4 +97,4 @@ def test_setting_path_returns_where_it_is_written_or_would_be(
     (file,) = read_sources(tmp_path)
 
     assert setting_path(file.root, region, setting) == path
-    assert file.root.mark_of(path) == mark
+    assert file.root.mark_of(path) == Mark(*mark)

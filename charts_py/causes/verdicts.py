@@ -33,8 +33,8 @@ from charts_py.contract.repository import (
     containing_layer_directory,
 )
 from charts_py.contract.settings.waiver import Waiver
-from charts_py.fleet.raw_file import RawFleetFile, read_raw_fleet_file
-from charts_py.fleet.yaml_reader import read_yaml
+from charts_py.fleet.raw_file import RawFleetFile, parse_raw_fleet_file, read_raw_fleet_file
+from charts_py.fleet.shared_file import SHARED_FILE, environment_files
 from charts_py.inputs.git import file_at, read_at_commit, read_file
 from charts_py.review.change import changes
 from charts_py.review.fleet.locations import is_user_manifest
@@ -139,7 +139,7 @@ class Sources:
     def waivers(self) -> dict[str, Sequence[Waiver]]:
         """Return the waivers of each environment in the working tree. An unreadable fleet file has none."""
         waivers: dict[str, Sequence[Waiver]] = {}
-        for path in path_checks.glob(self._root / "fleet", "[!.]*.yaml"):
+        for path in environment_files(self._root / "fleet"):
             file = self.fleet_file(path.stem)
             waivers[path.stem] = file.waivers if file else ()
         return waivers
@@ -200,7 +200,7 @@ class Sources:
     def _is_explained(self, occurrence: _Occurrence, causes: Sequence[Cause | str]) -> bool:
         """Return whether the causes include every edit, so that other regions cannot add one."""
         fleet = self._fleet(occurrence.environment)
-        only_fleet_files = len(self._changed_sources) == len(self._changed_environments)
+        only_fleet_files = len(self._changed_sources) == len(self._changed_fleet_paths)
         if not only_fleet_files or self._fallback in causes or not fleet.edits:
             return False
         return all(edit.region is None for edit in fleet.edits) and set(fleet.causes) <= set(map(str, causes))
@@ -323,15 +323,22 @@ class Sources:
         return os.path.normpath(self._root / path)
 
     @cached_property
-    def _changed_environments(self) -> list[str]:
+    def _changed_fleet_paths(self) -> list[Path]:
         in_fleet = (path for path in self._changed_sources.values() if path.rpartition("/")[0] == "fleet")
-        return [Path(path).stem for path in in_fleet if path.endswith(".yaml")]
+        return [Path(path) for path in in_fleet if path.endswith(".yaml")]
+
+    @cached_property
+    def _changed_environments(self) -> list[str]:
+        files = [path for path in self._changed_fleet_paths if path.name != SHARED_FILE]
+        if files != self._changed_fleet_paths:
+            files += environment_files(self._root / "fleet")
+        return list(dict.fromkeys(file.stem for file in files))
 
     @cached_property
     def _environments(self) -> set[str]:
         """The environments that have a fleet file before or after the change."""
         return {
-            *(path.stem for path in path_checks.glob(self._root / "fleet", "*.yaml")),
+            *(path.stem for path in environment_files(self._root / "fleet")),
             *self._changed_environments,
         }
 
@@ -425,13 +432,15 @@ class Sources:
         return any(overlaps(drifted.path, change.path) for drifted in drift for change in verdict.changes)
 
     def _read_fleet(self, environment: str) -> FleetVersions:
-        path = f"fleet/{environment}.yaml"
-        new = read_raw_fleet_file(self._root / path)
-        old = new.root if new else None
-        if path in self._paths:
-            before = self._read_at_base(path)
-            old = None if before is None else read_yaml(before, path).root
-        return FleetVersions(environment=environment, name=(self._root / path).as_posix(), old=old, new=new)
+        file = self._root / f"fleet/{environment}.yaml"
+        old = new = read_raw_fleet_file(file)
+        if environment in self._changed_environments:
+            old = parse_raw_fleet_file(file, self._old_fleet_content)
+        return FleetVersions(environment=environment, name=file.as_posix(), old=old, new=new)
+
+    def _old_fleet_content(self, file: Path) -> bytes | None:
+        path = f"fleet/{file.name}"
+        return self._read_at_base(path) if path in self._paths else read_file(file)
 
     def _replay(self, fleet: FleetVersions) -> Replay | None:
         if fleet.old is None or fleet.new is None or not 0 < len(fleet.edits) <= _MAX_REPLAYED_EDITS:
@@ -440,7 +449,7 @@ class Sources:
             # Imported here because the generator takes longer to load than the review of a small change.
             from charts_py.causes.replay import Replay
 
-            replay = Replay(self._root / "fleet", fleet.old, fleet.new.root, fleet.edits)
+            replay = Replay(self._root / "fleet", fleet.old.root, fleet.new.root, fleet.edits)
             self._replays[fleet.environment] = replay
         return self._replays[fleet.environment]
 

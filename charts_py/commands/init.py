@@ -20,6 +20,7 @@ from charts_py.contract.schema.patterns import REGION_NAME
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet.fleet_schema import fleet_schema_text
 from charts_py.fleet.raw_file import read_raw_fleet_file
+from charts_py.fleet.shared_file import environment_files
 from charts_py.inputs.git import find_git_root
 from charts_py.inputs.requirements import REQUIREMENTS, package_name, read_lines
 from charts_py.kubectl import Kubectl
@@ -162,7 +163,7 @@ def _check_name(option: str, name: str) -> None:
 
 
 def _create_starter_files(root: Path, files: Mapping[str, str]) -> _Outcome:
-    fleet_files = list(path_checks.glob(root / "fleet", "*.yaml"))
+    fleet_files = environment_files(root / "fleet")
     outcome = _Outcome(kept=sorted(fleet_files))
     for name, text in files.items():
         if fleet_files and name.startswith("fleet/"):
@@ -181,7 +182,7 @@ def _create_example_app(root: Path, outcome: _Outcome) -> None:
 
 def _has_runtime_everywhere(root: Path) -> bool:
     """Return whether an app can refer to NovaCron's own workloads in every environment."""
-    fleet_files = map(read_raw_fleet_file, path_checks.glob(root / "fleet", "*.yaml"))
+    fleet_files = map(read_raw_fleet_file, environment_files(root / "fleet"))
     return all(file is None or file.root.value.get("runtime") is not False for file in fleet_files)
 
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from charts_py.contract import labels, path_checks
+from charts_py.contract import labels
 from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.clouds import CLOUDS
 from charts_py.contract.program.user_error import UserError
@@ -18,6 +18,7 @@ from charts_py.contract.schema.patterns import GIT_URL, KUBE_CONTEXT, KUBERNETES
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.third_party import KUBERNETES_VERSIONS, NEW_FLEET_KUBERNETES
 from charts_py.contract.version_order import version_numbers
+from charts_py.fleet.shared_file import environment_files
 from charts_py.hub import controller
 from charts_py.inputs.git import find_git_root, run_git
 from charts_py.kubectl import Kubectl
@@ -60,7 +61,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def find_target(arguments: argparse.Namespace) -> Target | None:
     """Return the target, or None if the fleet file exists or comes from a NovaCronCluster."""
     root: Path = arguments.folder
-    if arguments.from_cluster is not None or any(path_checks.glob(root / "fleet", "*.yaml")):
+    if arguments.from_cluster is not None or environment_files(root / "fleet"):
         if arguments.provider or arguments.kubernetes or arguments.repo_url:
             raise UserError(
                 "--provider, --kubernetes and --repo-url do not apply to an existing fleet or to "

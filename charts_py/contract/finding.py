@@ -85,8 +85,9 @@ class Cause:
         return f"{position}: {self.path}".removesuffix(": ") + called_from(self.callers)
 
 
-def cause_at(file: str, mark: tuple[int, int], path: str) -> Cause:
-    return Cause(file=file, line=mark[0], column=mark[1], path=path)
+def cause_at(file: str, mark: tuple[int, int, str], path: str) -> Cause:
+    line, column, inherited_from = mark
+    return Cause(file=inherited_from or file, line=line, column=column, path=path)
 
 
 def unique_causes(causes: Iterable[Cause | str]) -> tuple[Cause | str, ...]:

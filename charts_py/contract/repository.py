@@ -22,6 +22,9 @@ INSTALL: Final = "install"
 APP: Final = "fleet/app/main.py"
 """The user's cdk8s app. Its directory also holds the modules, Helm charts and YAML that the app reads."""
 
+ALL_ENVIRONMENTS: Final = "_all"
+"""Stands for every environment in `fleet/` and `fleet/manifests/`. No environment can have this name."""
+
 OVERRIDES: Final = "fleet/overrides"
 """The files that `novacron override` writes, in `LAYER/ENVIRONMENT.yaml`."""
 

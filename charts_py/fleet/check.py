@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Any
 
-from charts_py.contract.accessors import sequence, value_at
+from charts_py.contract.accessors import mapping, sequence, value_at
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import FleetSettings
@@ -29,8 +29,9 @@ from charts_py.fleet.problem import SourceFile
 from charts_py.fleet.runtime_rules import runtime_findings
 from charts_py.fleet.schema_problems import describe_node, find_schema_problems
 from charts_py.fleet.settings_rules import BrokenRule, settings_findings
+from charts_py.fleet.shared_file import inherit
 from charts_py.fleet.yaml_reader import YamlDocument
-from charts_py.inputs.positions import KeyPath, Node
+from charts_py.inputs.positions import KeyPath, Mark, Node
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -39,7 +40,10 @@ class FleetSource:
 
     source: SourceFile
     root: Node
+    """The file's values on top of those of `shared`."""
     environment: Environment
+    shared: Node | None = None
+    """The content of `fleet/_all.yaml`."""
     origins: Mapping[str, Mapping[ObjectId, tuple[str, int]]] = field(default_factory=dict)
     """The file and line of each custom manifest, by region name."""
     override_documents: Mapping[str, YamlDocument] = field(default_factory=dict)
@@ -50,8 +54,16 @@ class FleetSource:
         return self.source.problem(self.root.mark_of(path), path, message, found=found)
 
 
-def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Finding, ...]:
-    """Return the validated file, or its problems. `stem` is the file's name without `.yaml`."""
+def check_document(
+    document: YamlDocument, stem: str, shared: YamlDocument | None = None
+) -> FleetSource | tuple[Finding, ...]:
+    """Return the validated file, or its problems.
+
+    `stem` is the file's name without `.yaml`, and `shared` is the result of `shared_rules.check_shared`.
+    """
+    if shared is not None:
+        document = _with_shared(document, shared)
+    shared_root = shared.root if shared else None
     root = document.root
     source = document.source
     if root is None:
@@ -72,7 +84,7 @@ def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Fin
         problems.append(source.problem(root.mark_of(finding.path), finding.path, finding.message))
         invalid_paths.add(finding.path)
 
-    file = _CheckedFile(source=source, root=root, invalid_paths=frozenset(invalid_paths))
+    file = _CheckedFile(source=source, root=root, shared=shared_root, invalid_paths=frozenset(invalid_paths))
     problems += file.file_problems(stem)
     settings, region_problems = file.region_settings()
     problems += _not_yet_reported(region_problems, document)
@@ -82,7 +94,18 @@ def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Fin
     if problems:
         return tuple(_deduplicate(problems))
 
-    return FleetSource(source=source, root=root, environment=build_environment(root.value, settings))
+    environment = build_environment(root.value, settings)
+    return FleetSource(source=source, root=root, shared=shared_root, environment=environment)
+
+
+def _with_shared(document: YamlDocument, shared: YamlDocument) -> YamlDocument:
+    """Merge two files. If one is unreadable, the other is not checked, because it may be incomplete."""
+    is_readable = shared.root is not None and isinstance(shared.root.value, dict)
+    return YamlDocument(
+        source=replace(document.source, shared=shared.source),
+        root=inherit(document.root, shared.root) if document.root and is_readable else None,
+        problems=(*shared.problems, *document.problems),
+    )
 
 
 def _not_yet_reported(problems: Iterable[Finding], document: YamlDocument) -> list[Finding]:
@@ -102,9 +125,12 @@ def _deduplicate(problems: Iterable[Finding]) -> Iterable[Finding]:
 class _CheckedFile:
     """The valid values of a fleet file and their positions, used to check the rules."""
 
-    def __init__(self, *, source: SourceFile, root: Node, invalid_paths: frozenset[KeyPath]) -> None:
+    def __init__(
+        self, *, source: SourceFile, root: Node, shared: Node | None, invalid_paths: frozenset[KeyPath]
+    ) -> None:
         self.source = source
         self.root = root
+        self.shared = shared
         self.invalid_paths = invalid_paths
         self.invalid_ancestors = {path[:length] for path in invalid_paths for length in range(len(path) + 1)}
         self.valid_data: dict[str, Any] = _without_paths(root.value, invalid_paths)
@@ -123,12 +149,20 @@ class _CheckedFile:
     def problem(self, finding: BrokenRule, merged_data: Mapping[str, Any]) -> Finding:
         """Convert a finding, whose path starts at the top of the file, to a problem."""
         return self.source.problem(
-            self.root.mark_of(finding.path),
+            self._mark_of(finding),
             finding.path,
             finding.message,
             found=self.describe_value(finding.path, merged_data),
             nearest=finding.nearest,
         )
+
+    def _mark_of(self, finding: BrokenRule) -> Mark:
+        """Locate a finding. An absent key is located in the shared file if that alone breaks the rule."""
+        if self.shared and finding.path[0] == "defaults" and self.root.find(finding.path) is None:
+            defaults = mapping(_without_paths(self.shared.value, self.invalid_paths), "defaults")
+            if finding._replace(path=finding.path[1:]) in check_settings(merged_settings(defaults))[1]:
+                return self.shared.mark_of(finding.path)
+        return self.root.mark_of(finding.path)
 
     def file_problems(self, stem: str) -> Iterator[Finding]:
         top_level: KeyPath = ()

@@ -39,9 +39,9 @@ def coerce_types(node: Node, schema: dict[str, Any]) -> Node:
         )
         for key, entry in node.entries.items()
     }
-    values = (entry.node.value for entry in entries.values())
-    value = list(values) if isinstance(node.value, list) else dict(zip(entries, values, strict=True))
-    return Node(value, node.mark, None, entries)
+    if isinstance(node.value, list):
+        return Node([entry.node.value for entry in entries.values()], node.mark, None, entries)
+    return Node({key: entries[key].node.value for key in node.value}, node.mark, None, entries)
 
 
 def _unwrap_name_reference(node: Node, key: str | int, schema: dict[str, Any]) -> Node:

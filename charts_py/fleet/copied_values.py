@@ -65,7 +65,8 @@ def _conflicts(sources: Iterable[FleetSource]) -> Iterator[tuple[_Use, _Use]]:
 
 def _conflict(first: _Use, second: _Use) -> Finding:
     # Either of the two can be the copy, so the message has both lines.
-    other = Cause(file=first.file.source.file, line=first.file.root.mark_of(first.path).line)
+    mark = first.file.root.mark_of(first.path)
+    other = Cause(file=mark.file or first.file.source.file, line=mark.line)
     message = (
         f"{second.region.path} uses {second.claim.subject}, which is also "
         f"{format_path(first.claim.setting)} of {first.region.path}. {second.claim.advice}"

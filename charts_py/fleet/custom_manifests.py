@@ -11,7 +11,7 @@ from typing import Final
 from charts_py.contract import path_checks
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.repository import GENERATED, SCHEMAS
+from charts_py.contract.repository import ALL_ENVIRONMENTS, GENERATED, SCHEMAS
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.crd_files import read_crds
 from charts_py.fleet.manifest_directory import (
@@ -27,8 +27,6 @@ from charts_py.fleet.raw_file import read_raw_fleet_file
 from charts_py.fleet.suggestions import closest_match
 
 MANIFESTS_DIR: Final = "manifests"
-ALL_ENVIRONMENTS: Final = "_all"
-"""The directory for every environment. No environment can have this name."""
 
 
 def attach_custom_manifests(
@@ -86,7 +84,7 @@ class _ManifestIndex:
         files = {
             file.stem: read_raw_fleet_file(file)
             for file in sorted(path_checks.glob(fleet, "*.y*ml"))
-            if path_checks.is_file(file)
+            if path_checks.is_file(file) and file.stem != ALL_ENVIRONMENTS
         }
         self._regions = {name: file.regions if file else () for name, file in files.items()}
 

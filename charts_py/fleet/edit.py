@@ -131,7 +131,7 @@ def _offset(text: str, mark: Mark) -> int:
 
 def _start_of(node: Node, lines: list[list[str]]) -> tuple[Mark, str]:
     """Return the position of a value after its anchor, and the rest of that line."""
-    line, column = node.mark
+    line, column, _ = node.mark
     rest = lines[line - 1][0][column - 1 :]
     anchor = _ANCHOR.match(rest)
     return (Mark(line, column + anchor.end()), rest[anchor.end() :]) if anchor else (node.mark, rest)
@@ -171,12 +171,13 @@ def _insertion(root: Node, parent: KeyPath, added: dict[str, Any], lines: list[l
         return _Edit(line=mark.line, column=mark.column + 1, text=_flow_style(added)[1:-1] + separator)
     first = next(iter(node.entries.values()), None)
     column = first.mark.column if first else entry.mark.column + 2 if entry else 1
-    # Insert directly below the mapping's key, or below `version` at the top level, so that each comment stays
-    # above the key that it describes. An override file has no `version`, and grows at its end.
+    # Insert directly below the mapping's key, or below `version` or `environment` at the top level, so that
+    # each comment stays above the key that it describes. An override file has neither, and grows at its end.
     if entry:
         above = entry.mark.line
     else:
-        above = (root.entries.get("version") or [*root.entries.values()][-1]).node.mark.line
+        heading = root.entries.get("version") or root.entries.get("environment")
+        above = (heading or [*root.entries.values()][-1]).node.mark.line
     text = "".join(f"\n{' ' * (column - 1)}{line}" for line in _block_style(added))
     return _Edit(line=above, column=len(lines[above - 1][0]) + 1, text=text)
 

@@ -5,8 +5,8 @@ Such a key usually remains after its last child is commented out. A written `nul
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, Final
+from collections.abc import Iterable, Iterator
+from typing import Final
 
 from charts_py.contract.accessors import value_at
 from charts_py.contract.finding import Finding
@@ -16,6 +16,7 @@ from charts_py.contract.settings.add_ons import VALUES
 from charts_py.contract.settings.additions import PATCHES
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.problem import format_path
+from charts_py.fleet.shared_file import SHARED_FILE
 from charts_py.inputs.positions import KeyPath, Mark, Node
 
 _FIX: Final = "Remove the key, or write `null` if you intend that"
@@ -25,7 +26,7 @@ def empty_key_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
     for file in sources:
         reported: set[Mark] = set()  # Regions can share a key through an anchor.
         for path, mark in _empty_keys(file.root, ()):
-            if mark not in reported and (consequence := _consequence(path, file.root.value)):
+            if mark not in reported and (consequence := _consequence(path, mark, file)):
                 reported.add(mark)
                 yield file.source.problem(mark, path, f"this key has no value, so it {consequence}")
 
@@ -38,8 +39,12 @@ def _empty_keys(node: Node, path: KeyPath) -> Iterator[tuple[KeyPath, Mark]]:
             yield (*path, key), entry.mark
 
 
-def _consequence(path: KeyPath, data: Mapping[str, Any]) -> str:
+def _consequence(path: KeyPath, mark: Mark, file: FleetSource) -> str:
     """Return what an empty key does and how to fix it, or an empty string if it does nothing."""
+    data = file.root.value
+    if file.shared and not mark.file and value_at(file.shared.value, *map(str, path)) is not None:
+        return f"discards the value of {SHARED_FILE} in this environment. {_FIX}"
+
     setting = path[2:] if path[0] == "regions" else path[1:]
     if path[0] == "regions":
         # A region inherits the keys below `images` from the top level, also if `images` itself is empty.

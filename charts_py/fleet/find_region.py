@@ -12,9 +12,11 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.problem import FleetError, headline
-from charts_py.fleet.read import SUFFIX, read_fleet
-from charts_py.fleet.yaml_reader import read_yaml
-from charts_py.inputs.git import run_git
+from charts_py.fleet.read import SUFFIX, read_fleet, read_shared
+from charts_py.fleet.shared_file import SHARED_FILE, parse_shared
+from charts_py.fleet.shared_rules import check_shared
+from charts_py.fleet.yaml_reader import YamlDocument, read_yaml
+from charts_py.inputs.git import file_at, run_git
 
 FLEET_DIR = "fleet"
 
@@ -41,7 +43,7 @@ def in_file(file: Path, name: str, environment: str | None) -> LocatedRegion:
         data = file.read_bytes()
     except OSError as error:
         raise UserError(f"cannot read --fleet {file}: {error.strerror}") from error
-    checked = _check_file(data, file.as_posix())
+    checked = _check_file(data, file.as_posix(), read_shared(file.parent))
     if not isinstance(checked, FleetSource):
         raise FleetError(checked)
     region = select_region([checked.environment], name, environment)
@@ -63,7 +65,8 @@ def in_history(root: Path, name: str, environment: str | None) -> LocatedRegion:
         commit, _, day = line.partition(" ")
         environments = []
         for file in _files_mentioning(root, commit, name):
-            checked = _check_file(_git(root, "show", f"{commit}:./{file}").encode(), file)
+            data = _git(root, "show", f"{commit}:./{file}").encode()
+            checked = _check_file(data, file, _shared_at(root, commit))
             if isinstance(checked, FleetSource):
                 environments.append(checked.environment)
             elif not unreadable:
@@ -98,17 +101,23 @@ def select_region(environments: Iterable[Environment], name: str, environment: s
     return matches[0] if matches else None
 
 
-def _check_file(data: bytes, file: str) -> FleetSource | Sequence[Finding]:
+def _shared_at(root: Path, commit: str) -> YamlDocument | None:
+    file = f"{FLEET_DIR}/{SHARED_FILE}"
+    document = parse_shared(file_at(root, commit, file), file)
+    return document and check_shared(document)
+
+
+def _check_file(data: bytes, file: str, shared: YamlDocument | None) -> FleetSource | Sequence[Finding]:
     document = read_yaml(data, file)
     stem = document.mapping.get("environment")
-    return check_document(document, stem if isinstance(stem, str) else Path(file).stem)
+    return check_document(document, stem if isinstance(stem, str) else Path(file).stem, shared)
 
 
 def _files_mentioning(root: Path, commit: str, name: str) -> Iterator[str]:
     """Return the fleet files of a commit that contain `name` as a word."""
     listed = _git(root, "grep", "-lwF", "-e", name, commit, "--", FLEET_DIR, no_match_code=1)
     files = (line.removeprefix(f"{commit}:") for line in listed.splitlines())
-    return (file for file in files if file.endswith(SUFFIX))
+    return (file for file in files if file.endswith(SUFFIX) and Path(file).name != SHARED_FILE)
 
 
 def _git(root: Path, *arguments: str, no_match_code: int = 0) -> str:

@@ -52,8 +52,9 @@ def fleet_schema_text(values: dict[str, Any] | None = None) -> str:
         "$schema": DIALECT,
         "title": "NovaCron fleet file",
         **_allow_unquoted_numbers(fleet_file_schema()),
-        "if": {"required": ["runtime"], "properties": {"runtime": {"const": False}}},
-        "else": {"required": ["version"]},
+        # An editor sees one file. `_all.yaml` has neither of these keys, and can supply the others.
+        "required": [],
+        "dependentRequired": {"environment": ["regions"], "regions": ["environment"]},
         "patternProperties": {
             f"^{re.escape(EXTENSION_PREFIX)}": {
                 "description": "Extension key for your YAML anchors. NovaCron ignores it."

@@ -20,6 +20,7 @@ from charts_py.contract.schema.setting import matches
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.manifest_directory import list_directory
 from charts_py.fleet.problem import SourceFile, file_problem, quoted
+from charts_py.fleet.shared_file import environment_files
 from charts_py.fleet.suggestions import closest_match
 from charts_py.fleet.yaml_reader import MAX_FILE_BYTES, read_yaml
 from charts_py.inputs.positions import KeyPath, Mark, Node
@@ -121,7 +122,7 @@ def _unknown_regions(files: Iterable[ImageFile], regions: tuple[str, ...]) -> It
 def read_image_files(fleet: Path) -> tuple[list[ImageFile], list[Finding]]:
     files: list[ImageFile] = []
     problems: list[Finding] = []
-    environments = sorted(path.stem for path in path_checks.glob(fleet, f"*{_SUFFIX}"))
+    environments = sorted(path.stem for path in environment_files(fleet))
     for path in _find_files(fleet / IMAGES_DIR, environments, problems):
         try:
             with path.open("rb") as stream:

@@ -43,5 +43,5 @@ def syntax_problem(document: Document, error: YamlError, file: str) -> Finding:
 
 
 def _problem(error: YamlError, file: str) -> Finding:
-    line, column = error.mark or (0, 0)
+    line, column = error.mark[:2] if error.mark else (0, 0)
     return file_problem(file, printable(error.message), line=line, column=column)

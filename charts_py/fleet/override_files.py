@@ -19,6 +19,7 @@ from charts_py.fleet.check import FleetSource
 from charts_py.fleet.layer_rules import override_message
 from charts_py.fleet.manifest_directory import list_directory
 from charts_py.fleet.problem import file_problem
+from charts_py.fleet.shared_file import environment_files
 from charts_py.fleet.suggestions import closest_match
 from charts_py.fleet.yaml_reader import MAX_FILE_BYTES, YamlDocument, read_yaml
 
@@ -71,7 +72,7 @@ def attach_overrides(
     """Return the sources with the overrides of their files, and append every error to `problems`."""
     directory = fleet / OVERRIDES_DIR
     by_name = {source.environment.name: source for source in sources}
-    file_names = tuple(sorted(path.name for path in path_checks.glob(fleet, "[!.]*.yaml")))
+    file_names = tuple(path.name for path in environment_files(fleet))
 
     for path in _yaml_files(directory, problems) if path_checks.is_dir(directory) else ():
         if path.parent == directory or path.name not in file_names:

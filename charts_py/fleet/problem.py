@@ -98,7 +98,7 @@ class FleetError(UserError):
     """A fleet file is not valid. The message lists every problem with its file and line."""
 
     def __init__(self, problems: Iterable[Finding]) -> None:
-        self.problems = tuple(sorted(problems, key=_sort_key))
+        self.problems = tuple(sorted(dict.fromkeys(problems), key=_sort_key))
         super().__init__(self.problems)
 
     def __str__(self) -> str:
@@ -120,6 +120,8 @@ class SourceFile:
     file: str
     """The file's name as the user gave it."""
     lines: tuple[str, ...] = ()
+    shared: SourceFile | None = None
+    """The file from which this one inherits values."""
 
     def problem(
         self,
@@ -136,6 +138,9 @@ class SourceFile:
         If the line contains a Unicode character that only looks like a space, that character is reported as
         the cause instead.
         """
+        if mark.file and self.shared:
+            return self.shared.problem(mark, path, message, found=found, allowed=allowed, nearest=nearest)
+
         line = self.lines[mark.line - 1] if mark.line <= len(self.lines) else None
         if line is not None and (space := _UNICODE_SPACE.match(line, 0, _MAX_SEARCHED_COLUMNS)) is not None:
             name = unicodedata.name(space[1]).lower()

@@ -9,16 +9,18 @@ from pathlib import Path
 from charts_py.contract import path_checks
 from charts_py.contract.finding import Finding
 from charts_py.contract.region import Region
-from charts_py.contract.repository import APP
+from charts_py.contract.repository import ALL_ENVIRONMENTS, APP
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource, check_document
-from charts_py.fleet.custom_manifests import ALL_ENVIRONMENTS, MANIFESTS_DIR, attach_custom_manifests
+from charts_py.fleet.custom_manifests import MANIFESTS_DIR, attach_custom_manifests
 from charts_py.fleet.image_files import IMAGES_DIR, attach_team_images
 from charts_py.fleet.manifest_directory import BROKEN_SYMLINK
 from charts_py.fleet.override_files import OVERRIDES_DIR, attach_overrides
-from charts_py.fleet.problem import FleetError, file_problem
+from charts_py.fleet.problem import FleetError, SourceFile, file_problem
 from charts_py.fleet.shared_clusters import attach_neighbors, cluster_problems
-from charts_py.fleet.yaml_reader import MAX_FILE_BYTES, read_yaml
+from charts_py.fleet.shared_file import SHARED_FILE, parse_shared
+from charts_py.fleet.shared_rules import check_shared, reported_once
+from charts_py.fleet.yaml_reader import MAX_FILE_BYTES, YamlDocument, read_yaml
 
 SUFFIX = ".yaml"
 _APP = Path(APP)
@@ -26,6 +28,8 @@ _APP = Path(APP)
 
 def read_fleet(location: Path) -> tuple[Environment, ...]:
     """Return the environments of a directory of fleet files, sorted by file name, or that of one file.
+
+    Each file inherits from the `_all.yaml` in its directory.
 
     Raises:
         FleetError: A file is invalid. The error lists every problem of every file.
@@ -56,7 +60,8 @@ def read_for_environment(directory: Path, name: str) -> tuple[tuple[FleetSource,
     """
     sources, problems = _read_all(directory)
     fleet_file = directory / f"{name}{SUFFIX}"
-    used = (fleet_file, directory / MANIFESTS_DIR / name, directory / MANIFESTS_DIR / ALL_ENVIRONMENTS)
+    manifests = directory / MANIFESTS_DIR
+    used = (fleet_file, directory / SHARED_FILE, manifests / name, manifests / ALL_ENVIRONMENTS)
     blocking = [each for each in problems if any(map(Path(each.location.file).is_relative_to, used))]
     blocking += [problem for problem in problems if _is_team_file_of(problem, directory, name)]
     if blocking:
@@ -90,12 +95,16 @@ def _read_all(location: Path) -> tuple[tuple[FleetSource, ...], tuple[Finding, .
 
 def _read_valid(location: Path, problems: list[Finding]) -> list[FleetSource]:
     sources: list[FleetSource] = []
+    by_environment: dict[str, tuple[Finding, ...]] = {}
+    shared = read_shared(location if path_checks.is_dir(location) else location.parent)
     for file in _find_fleet_files(location, problems):
-        checked = _read_file(file)
+        data = _read_bytes(file)
+        document = read_yaml(data, file.as_posix()) if isinstance(data, bytes) else data
+        checked = check_document(document, file.stem, shared)
         if isinstance(checked, FleetSource):
             sources.append(checked)
-        else:
-            problems += checked
+        by_environment[file.stem] = () if isinstance(checked, FleetSource) else checked
+    problems += reported_once(by_environment, shared)
     problems += cluster_problems(sources)
     sources = attach_neighbors(sources)
     if path_checks.is_dir(location):
@@ -117,7 +126,9 @@ def _unreachable_inputs(fleet: Path) -> Iterator[Finding]:
 
 def _find_fleet_files(location: Path, problems: list[Finding]) -> Iterator[Path]:
     if not path_checks.is_dir(location):
-        if path_checks.exists(location):
+        if location.name == SHARED_FILE:
+            problems.append(file_problem(location, "this file describes no environment; pass its directory"))
+        elif path_checks.exists(location):
             yield location
         else:
             problems.append(
@@ -145,7 +156,7 @@ def _find_fleet_files(location: Path, problems: list[Finding]) -> Iterator[Path]
         for file in sorted(entry.glob("**/*.y*ml")):
             message = f"this file would be ignored; move it to {(location / file.name).as_posix()}"
             problems.append(file_problem(file, message))
-    files = [entry for entry in visible if entry.suffix == SUFFIX]
+    files = [entry for entry in visible if entry.suffix == SUFFIX and entry.name != SHARED_FILE]
     if not files and not problems:
         message = (
             "the directory contains no fleet file; create <environment>.yaml, for example production.yaml"
@@ -154,12 +165,24 @@ def _find_fleet_files(location: Path, problems: list[Finding]) -> Iterator[Path]
     yield from files
 
 
-def _read_file(file: Path) -> FleetSource | tuple[Finding, ...]:
+def read_shared(fleet: Path) -> YamlDocument | None:
+    """Return the `_all.yaml` of a directory with its own problems, or None if it has no settings."""
+    file = fleet / SHARED_FILE
+    if not path_checks.exists(file) and not path_checks.is_symlink(file):
+        return None
+    data = _read_bytes(file)
+    document = parse_shared(data, file.as_posix()) if isinstance(data, bytes) else data
+    return document and check_shared(document)
+
+
+def _read_bytes(file: Path) -> bytes | YamlDocument:
+    """Return a file's content, or a document with the reason why it cannot be read."""
     try:
-        if not stat.S_ISREG(file.stat().st_mode):  # reading a named pipe would block
-            return (file_problem(file, "not a regular file"),)
-        with file.open("rb") as stream:
-            data = stream.read(MAX_FILE_BYTES + 1)
+        if stat.S_ISREG(file.stat().st_mode):  # reading a named pipe would block
+            with file.open("rb") as stream:
+                return stream.read(MAX_FILE_BYTES + 1)
+        message = "not a regular file"
     except OSError as error:
-        return (file_problem(file, f"cannot read the file: {error.strerror}"),)
-    return check_document(read_yaml(data, file.as_posix()), file.stem)
+        message = f"cannot read the file: {error.strerror}"
+    source = SourceFile(file=file.as_posix())
+    return YamlDocument(source=source, root=None, problems=(file_problem(file, message),))

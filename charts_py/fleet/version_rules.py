@@ -30,6 +30,8 @@ def version_problems(files: Iterable[FleetSource]) -> list[Finding]:
                 if file.root.find(own_path):
                     # `novacron release` leaves the region's own values unchanged.
                     place, advice = own_path, f"set it to {VERSION}, or remove the key"
+                elif file.root.mark_of(path).file:
+                    place, advice = path, f"set it to {VERSION}"
                 else:
                     place = path
                     advice = f"run `novacron release {VERSION} --environment {region.environment}`"

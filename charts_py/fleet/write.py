@@ -9,12 +9,13 @@ from pathlib import Path
 from charts_py.contract import path_checks
 from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.problem import FleetError
+from charts_py.fleet.read import read_shared
 from charts_py.fleet.yaml_reader import read_yaml
 
 
 def check_edited(path: Path, data: bytes) -> FleetSource:
     """Return the fleet file that `path` would be with this content, or raise FleetError if it is invalid."""
-    checked = check_document(read_yaml(data, path.as_posix()), path.stem)
+    checked = check_document(read_yaml(data, path.as_posix()), path.stem, read_shared(path.parent))
     if not isinstance(checked, FleetSource):
         raise FleetError(checked)
     return checked

@@ -57,7 +57,7 @@ class YamlDocument:
         return accessors.mapping(self.root.value) if self.root is not None else {}
 
 
-def read_yaml(data: bytes, file: str) -> YamlDocument:
+def read_yaml(data: bytes, file: str, *, may_be_empty: bool = False) -> YamlDocument:
     """Parse the bytes of one file.
 
     Invalid content is reported in `problems`, under the name `file`, not raised.
@@ -77,7 +77,7 @@ def read_yaml(data: bytes, file: str) -> YamlDocument:
         mark = Mark(text.count("\n", 0, forbidden.start()) + 1, forbidden.start() - line_start + 1)
         message = f"character U+{ord(forbidden.group()):04X} is not allowed in a fleet file; remove it"
         return YamlDocument(source=source, root=None, problems=(source.problem(mark, (), message),))
-    return _Reader(source=source, parser=yaml.CSafeLoader(text.encode())).read()
+    return _Reader(source=source, parser=yaml.CSafeLoader(text.encode())).read(may_be_empty=may_be_empty)
 
 
 def _rejected_document(source: SourceFile, message: str) -> YamlDocument:
@@ -107,7 +107,7 @@ class _Reader:
     root: Node | None = None
     values: int = 0
 
-    def read(self) -> YamlDocument:
+    def read(self, *, may_be_empty: bool) -> YamlDocument:
         try:
             self._read_documents()
         except _StopReadingError:
@@ -116,7 +116,7 @@ class _Reader:
             explained = explain_syntax_error(error, self.source.lines, MAX_DEPTH)
             self._report(explained.mark or Mark(1, 1), (), explained.message)
             self.root = None
-        if self.root is None and not self.problems:
+        if self.root is None and not self.problems and not may_be_empty:
             message = "the file is empty; a fleet file needs at least environment, version and regions"
             return _rejected_document(self.source, message)
         return YamlDocument(source=self.source, root=self.root, problems=tuple(self.problems))

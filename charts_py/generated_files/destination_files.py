@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from charts_py.contract import path_checks
 from charts_py.contract.argocd.objects import is_hook
 from charts_py.contract.repository import ARGOCD, GENERATED, containing_layer_directory
-from charts_py.fleet.yaml_reader import read_yaml
+from charts_py.fleet.raw_file import parse_raw_fleet_file
+from charts_py.fleet.shared_file import SHARED_FILE
 from charts_py.generated_files.argocd_files import parse_deployed
 from charts_py.generated_files.destinations import (
     Destinations,
@@ -107,15 +108,19 @@ def _read_fleet_clusters(
     if was_on_hub and is_on_hub:
         return _FleetClusters({}, {})
 
-    old_text = before(f"{environment}.yaml")
-    new_text = after(f"{environment}.yaml")
-    if old_text == new_text and was_on_hub == is_on_hub:
+    file_name = f"{environment}.yaml"
+    is_unchanged = all(before(name) == after(name) for name in (file_name, SHARED_FILE))
+    if is_unchanged and was_on_hub == is_on_hub:
         return _FleetClusters({}, {})  # No layer moves.
 
-    old_fleet = read_yaml(old_text or b"", environment).mapping
-    new_fleet = read_yaml(new_text or b"", environment).mapping
+    old_fleet, new_fleet = (_settings(file_name, read) for read in (before, after))
     old, new = parse_fleet_clusters(environment, old_fleet, new_fleet)
     return _FleetClusters(old={} if was_on_hub else old, new={} if is_on_hub else new)
+
+
+def _settings(file_name: str, read: FleetFileReader) -> Mapping[str, Any]:
+    file = parse_raw_fleet_file(Path(file_name), lambda path: read(path.name))
+    return file.root.value if file else {}
 
 
 def _empty_directories(root: Path, directories: Iterable[str]) -> frozenset[str]:

@@ -16,6 +16,8 @@ class Mark(NamedTuple):
     """Starts at 1."""
     column: int
     """Starts at 1, and counts characters."""
+    file: str = ""
+    """Empty, unless a tree has inherited the value from another file, whose name this is."""
 
 
 class Node(NamedTuple):

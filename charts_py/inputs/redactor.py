@@ -235,7 +235,7 @@ def _find_secret_scalars(text: str, embedding: int) -> dict[int, tuple[str, bool
         redacted = Redactor(embedding=embedding).redact(document.value)
         for node, replacement in _changed_scalars(document.positions(), redacted):
             start, end = (
-                line_starts[line - 1] + column - 1 for line, column in (node.mark, node.end or node.mark)
+                line_starts[mark.line - 1] + mark.column - 1 for mark in (node.mark, node.end or node.mark)
             )
             is_partly_secret = node.is_literal_block and not PLACEHOLDER.fullmatch(replacement)
             scalars[start] = text[start:end].rstrip(), is_partly_secret

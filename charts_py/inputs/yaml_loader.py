@@ -242,7 +242,7 @@ def _explain(error: Exception, text: str, lines_before: int) -> YamlError:
     if not isinstance(error, yaml.MarkedYAMLError):
         return YamlError("the document contains a control character; remove it", Mark(lines_before + 1, 1))
     explained = explain_syntax_error(error, text.removesuffix("\n").split("\n"), MAX_DEPTH)
-    line, column = explained.mark or (1, 1)
+    line, column, _ = explained.mark or Mark(1, 1)
     return YamlError(explained.message, Mark(lines_before + line, column))
 
 

@@ -6,6 +6,7 @@ import pytest
 
 from charts_py.contract.manifest import MAX_DEPTH
 from charts_py.inputs import yaml_loader
+from charts_py.inputs.positions import Mark
 from charts_py.inputs.yaml_errors import YamlError
 from charts_py.inputs.yaml_loader import MAX_FILE_BYTES, load_documents, load_manifests, load_value
 from tests.fakes.kubectl_yaml import random_words, read_with_kubectl
@@ -132,8 +133,8 @@ def test_text_that_pyyaml_reads_alike_is_not_ambiguous(text):
 def test_field_is_located_in_a_list_item_and_through_a_merge_key():
     text = "a: 1\n---\nkind: List\nitems:\n- &base {x.y: [1, {z: 2}]}\n- <<: *base\n  b: 3\n"
     _, first, second = load_manifests(text)
-    assert first.locate("x.y[1].z") == second.locate('["x.y"][1].z') == (5, 20)
-    assert second.locate("b.missing") == (7, 3)
+    assert first.locate("x.y[1].z") == second.locate('["x.y"][1].z') == Mark(5, 20)
+    assert second.locate("b.missing") == Mark(7, 3)
 
 
 def test_changing_the_value_of_an_alias_does_not_change_its_anchor():

@@ -6,6 +6,7 @@ import posixpath
 from dataclasses import dataclass
 from pathlib import Path
 
+from charts_py.fleet.shared_file import environment_files
 from charts_py.inputs.git import path_in_git_repository
 from charts_py.inputs.requirements import CONSTRAINTS, REQUIREMENTS, read_lines
 from charts_py.starter import lock, renovate
@@ -32,7 +33,7 @@ def plan_automation(root: Path, git_root: Path, ci: str | None) -> Automation:
     if not any(line.endswith(CONSTRAINTS) for line in requirements):
         notes.append(f"To install the locked versions, add this line to {REQUIREMENTS}: {USE_LOCK}")
 
-    environment = renovate.first_environment([path.stem for path in (root / "fleet").glob("*.yaml")])
+    environment = renovate.first_environment([path.stem for path in environment_files(root / "fleet")])
     config = renovate.config_path(git_root, root, folder)
     files[config] = renovate.config(folder, environment)
     if config.name == renovate.PRESET and not config.exists():

@@ -11,6 +11,7 @@ from typing import Final
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.fleet.raw_file import read_raw_fleet_file
+from charts_py.fleet.shared_file import environment_files
 from charts_py.inputs.git import find_git_root, run_git
 
 DEFAULT_BRANCH: Final = ArgoCd().revision
@@ -77,7 +78,7 @@ def recorded_branches(root: Path) -> list[str]:
     """Return each `argocd.revision` that is a branch, also from a fleet file that is invalid otherwise."""
     refs = read_refs(root)
     branches = set()
-    for path in (root / "fleet").glob("*.yaml"):
+    for path in environment_files(root / "fleet"):
         file = read_raw_fleet_file(path)
         argocd = mapping(file.root.value, "argocd") if file else {}
         revision = text(argocd, "revision") or DEFAULT_BRANCH

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from charts_py.contract.distributions import REINSTALL, WRITE_LOCK
+from charts_py.contract.repository import ALL_ENVIRONMENTS
 from charts_py.contract.text_encoding import decode
 from charts_py.inputs.requirements import CONSTRAINTS
 from charts_py.resources.prerequisites.add_ons import ADD_ONS
@@ -40,6 +41,10 @@ class _Fleet:
         """Return Renovate's filter for a regular expression that is relative to the fleet."""
         prefix = "" if self.folder == "." else re.sub(r"[][.^$*+?(){}|\\]", r"\\\g<0>", f"{self.folder}/")
         return [f"/^{prefix}{pattern}$/"]
+
+    @property
+    def settings_files(self) -> list[str]:
+        return self.files(rf"fleet/({self.environment}|{ALL_ENVIRONMENTS})\.yaml")
 
 
 def first_environment(environments: Collection[str]) -> str:
@@ -135,7 +140,7 @@ def _add_on_manager(fleet: _Fleet) -> _Json:
         "description": "Add-ons. `novacron release --pin` writes their versions to the fleet file.",
         "customType": "jsonata",
         "fileFormat": "yaml",
-        "managerFilePatterns": fleet.files(rf"fleet/{fleet.environment}\.yaml"),
+        "managerFilePatterns": fleet.settings_files,
         "matchStrings": queries,
         "versioningTemplate": "helm",
         "depTypeTemplate": "novacron-add-on",
@@ -150,7 +155,7 @@ def _image_and_chart_managers(fleet: _Fleet) -> list[_Json]:
     return [
         _regex_manager(
             "Images in the fleet file and in the app",
-            [*fleet.files(rf"fleet/{fleet.environment}\.yaml"), *app],
+            [*fleet.settings_files, *app],
             [rf"""#.*|\bimage["']? *[:=] *["']?{_IMAGE}"""],  # The first alternative skips comments.
             datasource="docker",
         ),
@@ -193,7 +198,10 @@ def _rules(fleet: _Fleet) -> list[_Json]:
         },
         {
             "description": f"Other environments than {fleet.environment} wait for approval in the dashboard.",
-            "matchFileNames": [*fleet.files("fleet/manifests/.+"), f"!{first_manifests}"],
+            "matchFileNames": [
+                *fleet.files(rf"fleet/(manifests/.+|{ALL_ENVIRONMENTS}\.yaml)"),
+                f"!{first_manifests}",
+            ],
             "additionalBranchPrefix": f"{prefix}promote-",
             "dependencyDashboardApproval": True,
         },

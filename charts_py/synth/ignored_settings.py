@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import dataclasses
 import typing
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from itertools import takewhile
 from typing import Any, Final, NamedTuple
@@ -28,15 +28,13 @@ from charts_py.contract.schema.setting import (
 from charts_py.contract.settings.environment import FleetFile
 from charts_py.contract.settings.images import IMAGES
 from charts_py.fleet.check import FleetSource
-from charts_py.inputs.positions import KeyPath, Node
+from charts_py.inputs.positions import KeyPath, Mark, Node
 from charts_py.resources.argocd.add_ons import installed_add_ons
 from charts_py.synth.condition_checks import Use, is_met
 
 _MAX_NAMED_REGIONS: Final = 3
 
-_OVERRIDDEN: Final = (
-    "this setting has no effect, because every region overrides it. Remove it here or in a region"
-)
+_OVERRIDDEN: Final = "this setting has no effect, because every {} overrides it. Remove it here or in {}"
 
 
 class _Dependency(NamedTuple):
@@ -64,11 +62,33 @@ class _Ignored(NamedTuple):
     message: str
 
 
-def ignored_setting_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
-    for file in sources:
-        for path, message in _messages(file).items():
+class _WrittenValue(NamedTuple):
+    mark: Mark
+    copies: Sequence[_Value]
+    reason: _Ignored | None
+    """None if a region of the environment uses the value."""
+
+
+def ignored_setting_warnings(sources: Sequence[FleetSource]) -> Iterator[Finding]:
+    uses = [list(_uses(file)) for file in sources]
+    # One environment that uses a value of `_all.yaml` is enough.
+    shared_in_use = {use.mark for each in uses for use in each if use.mark.file and not use.reason}
+    for file, own_uses in zip(sources, uses, strict=True):
+        for path, message in _messages(own_uses, shared_in_use).items():
             if entry := file.root.find(path):
                 yield file.source.problem(entry.mark, path, message)
+    yield from _overridden_shared_values(sources)
+
+
+def _overridden_shared_values(sources: Sequence[FleetSource]) -> Iterator[Finding]:
+    if not sources or (shared := sources[0].shared) is None:
+        return
+    message = _OVERRIDDEN.format("environment", "an environment")
+    values = _values(FleetFile, shared.value, (), None, ())
+    for path in dict.fromkeys(_outside_lists(value.path) for value in values):
+        entry = shared.find(path)
+        if entry and not any(_inherits(file.root, shared.value, path) for file in sources):
+            yield sources[0].source.problem(entry.mark, path, message)
 
 
 def unread_values_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
@@ -85,15 +105,20 @@ def unread_values_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
                 yield file.source.problem(entry.mark, path, message)
 
 
-def _messages(file: FleetSource) -> dict[KeyPath, str]:
+def _uses(file: FleetSource) -> Iterator[_WrittenValue]:
     values = _values(FleetFile, file.root.value, (), None, ())
+    # A value that regions share through an anchor is like a default: one region that uses it is enough.
+    for mark, copies in group_by(values, lambda value: file.root.mark_of(value.path)).items():
+        first, *others = (_why_ignored(value, file) for value in copies)
+        yield _WrittenValue(mark, copies, first if all(others) else None)
+
+
+def _messages(written: Iterable[_WrittenValue], shared_in_use: Collection[Mark]) -> dict[KeyPath, str]:
     ignored: dict[KeyPath, _Ignored] = {}
     in_use: set[KeyPath] = set()
-    # A value that regions share through an anchor is like a default: one region that uses it is enough.
-    for copies in group_by(values, lambda value: file.root.mark_of(value.path)).values():
-        first, *others = (_why_ignored(value, file) for value in copies)
-        if first and all(others):
-            ignored[copies[0].path] = first
+    for mark, copies, why in written:
+        if why and mark not in shared_in_use:
+            ignored[copies[0].path] = why
         else:
             in_use.update(each for value in copies if not value.is_default for each in _prefixes(value.path))
 
@@ -109,12 +134,15 @@ def _prefixes(path: KeyPath) -> Iterator[KeyPath]:
     return (path[:length] for length in range(1, len(path) + 1))
 
 
+def _outside_lists(path: KeyPath) -> KeyPath:
+    """Return the path of the outermost list that contains a value, because a list is replaced as a whole."""
+    return tuple(takewhile(lambda step: isinstance(step, str), path))
+
+
 def _why_ignored(value: _Value, file: FleetSource) -> _Ignored | None:
     regions = _regions_of(value, file)
     if not regions:
-        # A region replaces a list as a whole.
-        key = takewhile(lambda step: isinstance(step, str), value.path)
-        return _Ignored(tuple(key), _OVERRIDDEN)
+        return _Ignored(_outside_lists(value.path), _OVERRIDDEN.format("region", "a region"))
 
     for path, condition in value.dependencies:
         if value.is_default and not condition.includes_default:
@@ -124,7 +152,8 @@ def _why_ignored(value: _Value, file: FleetSource) -> _Ignored | None:
         )
         remaining = [use.region for use in uses if is_met(condition, use)]
         if not remaining:
-            where = f" in {_names(regions)}" if value.path[0] == "defaults" else ""
+            is_own_default = value.path[0] == "defaults" and not file.root.mark_of(value.path).file
+            where = f" in {_names(regions)}" if is_own_default else ""
             reason = f"it applies only if {condition.text.replace('`', '')}"
             fix = f"{condition.fix}, or remove the setting" if condition.fix else "Remove the setting"
             message = f"this setting has no effect{where}, because {reason}. {fix}"

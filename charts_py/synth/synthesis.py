@@ -311,9 +311,10 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         *database_warnings(sources),
         *team_image_warnings(request.root / "fleet", sources, tree.units),
     ]
+    unique = dict.fromkeys(problems)  # Every environment reports a line of `_all.yaml`.
     warnings = unpinned_chart_warnings(request.root, tree.unpinned_releases)
     warnings += [warning for build in tree.builds.values() for warning in build.app_warnings]
-    warnings += [replace(each, rule=SYNTH_WARNING, severity=Severity.WARNING) for each in problems]
+    warnings += [replace(each, rule=SYNTH_WARNING, severity=Severity.WARNING) for each in unique]
     for source in sources:
         warnings += expiry_warnings(source.environment, request.today)
     return warnings

@@ -12,8 +12,9 @@ from tools.docgen import markdown
 from tools.docgen.settings import HEAD, Setting, settings, without_repeated_keys
 
 _INTRODUCTION: Final = """
-A fleet file, `fleet/ENVIRONMENT.yaml`, describes one environment and its regions. This page lists every key
-with its type and default. For examples, see [Configure a fleet](../guides/fleet-configuration.md).
+A fleet file, `fleet/ENVIRONMENT.yaml`, describes one environment and its regions. It inherits the keys of
+`fleet/_all.yaml`. This page lists every key with its type and default. For examples, see
+[Configure a fleet](../guides/fleet-configuration.md).
 
 - A dotted key is nested YAML: `api.minReplicas` means `api: {minReplicas: 3}`. `[]` marks a list entry.
 - A **required** key inside an optional object is required only when you set that object.

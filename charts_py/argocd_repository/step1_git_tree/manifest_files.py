@@ -111,7 +111,7 @@ def normalized(value: Manifest) -> Manifest:
 
 
 def _problem(error: YamlError) -> Finding:
-    line, column = error.mark or (1, 1)
+    line, column = error.mark[:2] if error.mark else (1, 1)
     return file_problem("", error.message, line=line, column=column)
 
 

@@ -16,6 +16,7 @@ from charts_py.argocd_repository.step5_objects.placement import PlacedManifest
 from charts_py.contract.finding import Cause
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.text_encoding import decode
+from charts_py.inputs.positions import Mark
 from charts_py.review.change import Change
 from charts_py.validation.schemas.check import field_name
 
@@ -35,7 +36,7 @@ def locate(revision: RepositoryRevision, placed: PlacedManifest, field: str) -> 
     if document.written is None and placed.target is not None:
         versions = _written_versions(revision, placed)  # A resource is longer than its patches.
         path, document = max(versions, key=lambda each: len(str(each[1].manifest)), default=(path, document))
-    line, column = document.written.locate(field) if document.written is not None else (1, 1)
+    line, column, _ = document.written.locate(field) if document.written is not None else Mark(1, 1)
     return Cause(file=path, line=line, column=column, path=field)
 
 

@@ -8,15 +8,15 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from charts_py.contract import labels, names
-from charts_py.contract.accessors import mappings, text
+from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.risks import RiskRule
 from charts_py.fleet.raw_file import kubernetes_version
+from charts_py.fleet.shared_file import SHARED_FILE, environment_files
 from charts_py.generated_files.argocd_files import argocd_objects, is_argocd_file
 from charts_py.generated_files.destination_files import read_argocd_files
-from charts_py.inputs.git import read_file
 from charts_py.resources.prerequisites.upgrade_rules import UPGRADE_RULES, MinorRelease
 from charts_py.review.fleet.chart_changes import RegionName, region_of
 from charts_py.review.model import Effect, Verdict
@@ -69,11 +69,17 @@ class _KubernetesVersions(NamedTuple):
         return _Versions(kubernetes_version(old, name.region), kubernetes_version(new, name.region))
 
     def change_in(self, path: str) -> bool:
-        """Return whether `path` is a fleet file with add-ons, and one of its regions changes its version."""
-        if path.rpartition("/")[0] != "fleet" or b"addOns" not in (read_file(self.root / path) or b""):
+        """Return whether `path` is a fleet file that changes the version of a region with add-ons."""
+        if path.rpartition("/")[0] != "fleet":
             return False
-        environment = Path(path).stem
-        regions = mappings(self.new(environment), "regions")
+        files = environment_files(self.root / "fleet") if Path(path).name == SHARED_FILE else [Path(path)]
+        return any(self._change_in_environment(file.stem) for file in files)
+
+    def _change_in_environment(self, environment: str) -> bool:
+        settings = self.new(environment)
+        regions = mappings(settings, "regions")
+        if not any("addOns" in each for each in (mapping(settings, "defaults"), *regions)):
+            return False
         return any(self.of(RegionName(environment, text(each, "name"))).differ for each in regions)
 
 
