@@ -131,6 +131,24 @@ ORDER_SHARD: Final = "novacron.io/order-shard"
 SOAK: Final = "novacron.io/soak"
 """On a region's Application: how long the previous wave is observed after a change."""
 
+AFTER: Final = "novacron.io/after"
+"""A label on a region's Application: the environment that must prove each release first."""
+
+AFTER_RELEASE: Final = "novacron.io/after-release"
+"""The ID of the release that the earlier environment has in the same commit."""
+
+AFTER_LOST: Final = "novacron.io/after-lost"
+"""The regions of the earlier environment for which the Application does not wait, separated by commas."""
+
+AFTER_FOUND: Final = "novacron.io/after-found"
+"""The last value of `AFTER_RELEASE` that a mutating policy has found in the earlier environment."""
+
+APPROVAL: Final = "novacron.io/approval"
+"""On a region's Application: which releases wait for a person."""
+
+APPROVED: Final = "novacron.io/approved"
+"""Set on a region's Application by `novacron approve`: the one change that may pass, as `CURRENT..NEW`."""
+
 OVERRIDE: Final = "novacron.io/override"
 """On a region's Application: the commit that it runs, regardless of the order and the soak."""
 

@@ -12,6 +12,7 @@ from typing import Final
 PRODUCT: Final = "novacron"
 
 RUNBOOKS: Final = "https://github.com/novacron/novacron/blob/main/docs/runbooks"
+GUIDES: Final = "https://github.com/novacron/novacron/blob/main/docs/guides"
 
 NAMESPACE: Final = "novacron"
 SYSTEM_NAMESPACE: Final = "novacron-system"

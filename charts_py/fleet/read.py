@@ -13,6 +13,7 @@ from charts_py.contract.repository import ALL_ENVIRONMENTS, APP
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.custom_manifests import MANIFESTS_DIR, attach_custom_manifests
+from charts_py.fleet.environment_order import order_problems
 from charts_py.fleet.image_files import IMAGES_DIR, attach_team_images
 from charts_py.fleet.manifest_directory import BROKEN_SYMLINK
 from charts_py.fleet.override_files import OVERRIDES_DIR, attach_overrides
@@ -106,6 +107,7 @@ def _read_valid(location: Path, problems: list[Finding]) -> list[FleetSource]:
         by_environment[file.stem] = () if isinstance(checked, FleetSource) else checked
     problems += reported_once(by_environment, shared)
     problems += cluster_problems(sources)
+    problems += order_problems(sources, by_environment if path_checks.is_dir(location) else None)
     sources = attach_neighbors(sources)
     if path_checks.is_dir(location):
         problems += _unreachable_inputs(location)

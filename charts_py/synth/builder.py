@@ -164,7 +164,7 @@ class Builder:
         app_files = [path for path, each in placed.items() if each.manifest is not each.original]
         return replace(built, sources=sources, app_objects=app_objects(output.objects), app_files=app_files)
 
-    def argocd(self, manifests_by_file: argocd.Files) -> BuildResult:
+    def argocd(self, manifests_by_file: argocd.Files, release_programs: Mapping[str, str]) -> BuildResult:
         def header(path: str) -> str:
             return with_own_path(provenance_header("fleet/"), f"{ARGOCD}/{path}")
 
@@ -172,7 +172,7 @@ class Builder:
         files = {}
         for path, manifests in objects.items():
             files[path] = _join_documents([to_yaml(manifest, header(path)) for manifest in manifests])
-        for path, text in argocd.jsonnet_programs(objects).items():
+        for path, text in {**argocd.jsonnet_programs(objects), **release_programs}.items():
             files[path] = f"// {header(path)}\n{text}".encode()
         for path, settings in installer_settings(objects).items():
             files[path] = to_yaml(settings, header(path))

@@ -17,10 +17,11 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.program.workers import parallel_map
 from charts_py.contract.region import Region
-from charts_py.contract.repository import ARGOCD, FORGOTTEN_FILE, GENERATED, path_in_region
+from charts_py.contract.repository import ARGOCD, FORGOTTEN_FILE, GENERATED, layer_directory, path_in_region
 from charts_py.contract.settings.delivery import REPOSITORY_ROOT
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd import argocd as argocd_files
+from charts_py.resources.argocd.environment_order import EnvironmentOrder
 from charts_py.resources.argocd.layers import (
     LayerObjects,
     RegionLayer,
@@ -275,12 +276,23 @@ def _build_argocd(
     """Return the files of `argocd/`, and the findings of their schemas."""
     dependencies = _chart_dependencies(fleet)
     manifests = argocd_files.layer_files(fleet.environments, layers, committed.deployed, dependencies)
-    build = session.build_argocd(manifests)
+    programs = EnvironmentOrder(fleet.environments, layers).release_programs(_files_by_directory(fleet))
+    build = session.build_argocd(manifests, programs)
     findings = session.schemas.run(ARGOCD, fleet.regions[0].kubernetes, build.manifests)
 
     if not manifests:
         return _ArgoCdOutput(findings=findings)
     return _ArgoCdOutput(files={**build.files, FORGOTTEN_FILE: forgotten_text(committed)}, findings=findings)
+
+
+def _files_by_directory(fleet: _BuiltFleet) -> dict[str, list[str]]:
+    """Return the paths of the manifests, by the directory of the Application that syncs them."""
+    files: dict[str, list[str]] = {}
+    for region in fleet.regions:
+        for path in fleet.builds[region.path].objects:
+            directory = layer_directory(region.environment, region.name, application_layer(region, path))
+            files.setdefault(directory, []).append(f"{GENERATED}/{region.path}/{path}")
+    return files
 
 
 def _chart_dependencies(fleet: _BuiltFleet) -> dict[str, set[tuple[str, str]]]:

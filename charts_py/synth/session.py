@@ -58,8 +58,8 @@ class BuildSession:
     def build_regions(self, regions: Sequence[Region], progress: Progress) -> Mapping[str, RegionResult]:
         return build_regions(regions, lambda: self.builder, self.schemas, self.root, progress, self.memo)
 
-    def build_argocd(self, manifests: argocd.Files) -> BuildResult:
-        return self.builder.argocd(manifests)
+    def build_argocd(self, manifests: argocd.Files, release_programs: Mapping[str, str]) -> BuildResult:
+        return self.builder.argocd(manifests, release_programs)
 
     def check_argocd(
         self, files: Files, path_prefixes: Collection[str], foreign_projects: Collection[str]

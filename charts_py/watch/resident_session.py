@@ -86,10 +86,10 @@ class ResidentSession(BuildSession):
             kept[path] = keys[path], result
         return {path: kept[path][1] for path in keys}
 
-    def build_argocd(self, manifests: argocd.Files) -> BuildResult:
-        key = repr(manifests)
+    def build_argocd(self, manifests: argocd.Files, release_programs: Mapping[str, str]) -> BuildResult:
+        key = repr((manifests, release_programs))
         if self._argocd_build is None or self._argocd_build[0] != key:
-            self._argocd_build = key, super().build_argocd(manifests)
+            self._argocd_build = key, super().build_argocd(manifests, release_programs)
             self.built += 1
         return self._argocd_build[1]
 

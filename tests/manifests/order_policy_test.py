@@ -8,9 +8,10 @@ from urllib.error import HTTPError
 import pytest
 
 from charts_py.contract import labels
-from charts_py.contract.argocd import order
+from charts_py.contract.argocd import order, releases
 from charts_py.fleet.merge import deep_merge
 from charts_py.resources.argocd.order_policy import region_order_policy, shard_label
+from charts_py.resources.argocd.release_policies import release_policies
 from tests.fakes.argocd_hub import APPLICATION_CRD, apply, healthy_status, path_of
 from tests.harness.apply import apply_crds
 from tests.harness.control_plane import start_control_plane, start_etcd
@@ -25,6 +26,7 @@ FAILED_EARLIER = {"status": {"operationState": {"phase": "Failed", "syncResult":
 SOAK_MINUTES = 10
 OVERRIDDEN = {"metadata": {"annotations": {labels.OVERRIDE: NEW}}}
 REFRESHED = {"metadata": {"annotations": {labels.REFRESH: None}}}
+WITHOUT_MUTATION = "kube-public"
 NO_RESPONSE = "a, which has not responded since its soak ended"
 
 
@@ -107,7 +109,13 @@ def hub():
         apply_crds(hub.kubectl, [APPLICATION_CRD])
         probe = Rollout(hub)
         probe.runs("a")
-        hub.kubectl.apply(region_order_policy("default"))
+        hub.kubectl.apply(
+            [
+                *release_policies("default", has_mutating_policies=True),
+                *release_policies(WITHOUT_MUTATION, has_mutating_policies=False),
+                *region_order_policy("default"),
+            ]
+        )
         wait_until(
             "the policy is active",
             lambda: str(probe.denial("b", uuid.uuid4().hex)).startswith("a, which"),
@@ -338,3 +346,174 @@ def test_override_is_admitted_and_its_removal_waits_for_the_soak(hub, commit):
 
     rollout.runs("a")
     assert rollout.promote("b") is None
+
+
+NO_RELEASE = "which does not have this release yet"
+NEEDS_APPROVAL = "approval; run `novacron status`"
+
+
+class Environments:
+    """One team in `staging`, and in the only region of `production`."""
+
+    def __init__(self, hub, annotations=None, namespace="default"):
+        self.hub, self.namespace, self.team = hub, namespace, uuid.uuid4().hex
+        self.annotations = {labels.AFTER_RELEASE: "staging-2"} if annotations is None else annotations
+
+    def application(self, environment, region, revision, release):
+        application = Rollout(self.hub).application(
+            region, revision, **({"name": release} if release else {})
+        )
+        application["metadata"] |= {
+            "name": f"{self.team}-{region}",
+            "namespace": self.namespace,
+            "annotations": {},
+        }
+        application["metadata"]["labels"] |= {labels.ENVIRONMENT: environment, labels.CHART: self.team}
+        return application
+
+    def staging_runs(self, release="staging-2", patch=None, *, region="s", revision=NEW, minutes=60):
+        application = self.application("staging", region, revision, release)
+        apply(self.hub, application)
+        state = {"status": healthy_status(application, ago(minutes))}
+        return self.hub.request(path_of(application), deep_merge(state, patch or {}, keep_nulls=True))
+
+    def production_runs(self, release="one", revision=OLD):
+        apply(self.hub, self.application("production", "p", revision, release))
+
+    def approve(self, current, new):
+        patch = {"metadata": {"annotations": {labels.APPROVED: releases.approval(current, new)}}}
+        self.hub.request(path_of(self.application("production", "p", OLD, "")), patch)
+
+    def denial(self, release="two", revision=NEW, dry_run=False):
+        application = self.application("production", "p", revision, release)
+        application["metadata"]["annotations"] = self.annotations
+        if labels.AFTER_RELEASE in self.annotations:
+            application["metadata"]["labels"][labels.AFTER] = "staging"
+        try:
+            apply(self.hub, application, dry_run=dry_run)
+        except HTTPError as error:
+            return json.load(error)["message"].rpartition("waiting for ")[2].removeprefix(f"{self.team}-")
+        return None
+
+    def promote(self, *arguments, **options):
+        """Wait until both policies with parameters have seen every earlier write."""
+        wait_for_policy(self.hub)
+        probe = Environments(self.hub)
+        probe.staging_runs()
+        wait_until("the mutating policy finds a release", lambda: probe.denial() is None, seconds=60)
+        return self.denial(*arguments, **options)
+
+
+@pytest.mark.parametrize("is_new", [False, True], ids=["existing", "new"])
+@pytest.mark.parametrize(
+    ("release", "patch", "reason"),
+    [
+        ("staging-2", {}, None),
+        ("staging-1", {}, NO_RELEASE),
+        ("staging-3", {}, NO_RELEASE),
+        ("staging-1", {"spec": {"source": {"name": "staging-2"}}}, NO_RELEASE),
+        ("staging-2", {"spec": {"source": {"name": "staging-3"}}}, NO_RELEASE),
+        ("staging-2", {"operation": {"sync": {}}}, "which is syncing"),
+        ("staging-2", {"status": {"sync": {"status": "OutOfSync"}}}, "which is OutOfSync"),
+        ("staging-2", DEGRADED, "which is Degraded"),
+        (
+            "staging-2",
+            FAILED_EARLIER | {"metadata": {"annotations": {labels.HAS_HOOKS: "true"}}},
+            "which failed its last sync",
+        ),
+        ("", OVERRIDDEN, "which is under an override"),
+    ],
+)
+def test_release_waits_for_every_region_of_the_earlier_environment(hub, is_new, release, patch, reason):
+    team = Environments(hub)
+    team.staging_runs(region="healthy")
+    team.staging_runs(release, patch)
+    if not is_new:
+        team.production_runs()
+    assert team.promote() == (reason and f"s, {reason}")
+
+
+@pytest.mark.parametrize(
+    "patch", [{}, {"spec": {"source": {"targetRevision": "4" * 40}}}], ids=["compared", "new"]
+)
+def test_earlier_environment_may_have_moved_on_to_a_commit_of_another_team(hub, patch):
+    team = Environments(hub)
+    team.staging_runs(patch=patch, revision="3" * 40)
+    team.production_runs()
+    assert team.promote() is None
+
+
+@pytest.mark.parametrize("is_new", [False, True], ids=["existing", "new"])
+def test_release_waits_while_the_earlier_environment_has_no_application(hub, is_new):
+    team = Environments(hub)
+    if not is_new:
+        team.production_runs()
+    assert team.promote() == f"staging, {NO_RELEASE}"
+    team.staging_runs()
+    assert team.promote() is None
+
+
+def test_commit_that_leaves_the_release_unchanged_needs_neither_staging_nor_an_approval(hub):
+    team = Environments(hub, {labels.AFTER_RELEASE: "staging-2", labels.APPROVAL: releases.EVERY_RELEASE})
+    team.staging_runs(patch=DEGRADED)
+    team.production_runs()
+    assert team.promote("two", dry_run=True) is None
+    assert team.promote("one") is None
+
+
+def test_rollout_pins_an_application_that_follows_the_branch(hub):
+    team = Environments(hub, {labels.AFTER_RELEASE: "staging-2", labels.APPROVAL: releases.EVERY_RELEASE})
+    team.production_runs("", "main")
+    assert team.promote() is None
+
+
+def test_release_waits_for_the_soak_of_the_earlier_environment(hub):
+    team = Environments(hub, {labels.AFTER_RELEASE: "staging-2", labels.REFRESH: "normal"})
+    soak = {"metadata": {"annotations": order.to_annotations([["s"]], 60 * SOAK_MINUTES)}}
+    team.production_runs()
+    staging = team.staging_runs(patch=deep_merge(soak, healthy_for(1)), minutes=SOAK_MINUTES + 1)
+    assert team.promote() == f"s, which soaks until {order.soak_end(staging):%Y-%m-%dT%H:%M:%SZ}"
+
+    team.staging_runs(patch=soak, minutes=SOAK_MINUTES + 1)
+    assert team.promote() is None
+
+
+def test_lost_region_of_the_earlier_environment_is_not_awaited(hub):
+    team = Environments(hub, {labels.AFTER_RELEASE: "staging-2", labels.AFTER_LOST: "gone,lost"})
+    team.staging_runs("staging-1", DEGRADED, region="lost")
+    team.staging_runs()
+    assert team.promote() is None
+
+
+def test_override_that_staging_has_not_received_yet_holds_its_release(hub):
+    team = Environments(hub, {labels.AFTER_RELEASE: releases.OVERRIDDEN}, WITHOUT_MUTATION)
+    team.production_runs()
+    assert team.promote() == "staging, which is under an override"
+
+
+def test_approval_covers_one_change_at_any_commit(hub):
+    team = Environments(hub, {labels.APPROVAL: releases.EVERY_RELEASE})
+    team.production_runs("one")
+    assert team.promote("two") == NEEDS_APPROVAL
+
+    team.approve("one", "two")
+    assert team.denial("three") == NEEDS_APPROVAL
+    assert team.denial("two", "3" * 40) is None
+    assert team.denial("one") == NEEDS_APPROVAL
+
+    team.production_runs("three")
+    assert team.denial("two") == NEEDS_APPROVAL
+
+
+def test_commit_cannot_approve_itself(hub):
+    annotations = {labels.APPROVAL: releases.EVERY_RELEASE, labels.APPROVED: releases.approval("one", "two")}
+    team = Environments(hub, annotations)
+    team.production_runs("one")
+    assert team.promote("two") == NEEDS_APPROVAL
+
+
+def test_without_mutating_policies_only_the_first_release_needs_an_approval(hub):
+    annotations = {labels.AFTER_RELEASE: "staging-2", labels.APPROVAL: releases.FIRST_RELEASE}
+    new, existing = (Environments(hub, annotations, WITHOUT_MUTATION) for _ in range(2))
+    existing.production_runs()
+    assert (new.promote(), existing.denial()) == (NEEDS_APPROVAL, None)

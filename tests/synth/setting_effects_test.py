@@ -15,6 +15,7 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema.setting import to_plain_data
 from charts_py.contract.version import VERSION
 from charts_py.fleet.check import FleetSource, check_document
+from charts_py.fleet.environment_order import order_problems
 from charts_py.fleet.merge import deep_merge
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.resources import additions, region_layers
@@ -126,7 +127,9 @@ def starter():
 
 
 def production():
-    return yaml.safe_load((Path(__file__).parents[2] / "fleet/production.yaml").read_text())
+    fleet = yaml.safe_load((Path(__file__).parents[2] / "fleet/production.yaml").read_text())
+    fleet["argocd"].pop("after", None)  # Each fleet has one environment.
+    return fleet
 
 
 def prepared(fleet, *, mesh):
@@ -216,7 +219,7 @@ def outcomes(fleet, position, setting):
     for value in values:
         parent[key] = value
         after = read(fleet)
-        if not isinstance(after, FleetSource):
+        if not isinstance(after, FleetSource) or any(order_problems([after], None)):
             yield "rejected"
             continue
         if settings_of(after.environment) == settings_of(before.environment):

@@ -124,6 +124,7 @@ DESCRIBED_DEFAULTS = {
     "History.minAgeHours": 0,
     "ImagePin.tag": "3.7.0",
     "Images.version": "3.7.0",
+    "LayerSettings.approval": False,
     "Limits.memory": lambda path: value_at(WORKLOADS, *path[1:-2], "requests", "memory"),
     "Network.dnsAnywhere": False,
     "Network.dwcpBalancerClass": "none",
@@ -144,7 +145,7 @@ DESCRIBED_DEFAULTS = {
 
 NO_VALUE = {
     *("AgentVolume.storageClass", "DatabaseVolume.storageClass", "ProtectedVms.snapshotClass"),
-    *("ArgoCd.customHealthCheck", "ArgoCd.project", "ArgoCd.soak", "ArgoCd.version"),
+    *("ArgoCd.after", "ArgoCd.customHealthCheck", "ArgoCd.project", "ArgoCd.soak", "ArgoCd.version"),
     *("Bucket.endpoint", "FleetFile.version", "LayerSettings.namespaces", "Nodes.role"),
     *("ArgoCd.context", "FleetRegion.context"),
     *("Postgresql.restoreTo", "SharedName.continent", "Traces.endpoint"),

@@ -41,6 +41,9 @@ class LayerSettings:
         "Patch for the layer's Application in each region.", default_factory=dict
     )
     project: Mapping[str, Any] = setting("Patch for the layer's AppProject.", default_factory=dict)
+    approval: bool | None = optional(
+        "Whether each change of this layer waits for `novacron approve`.", "`argocd.approval`"
+    )
     overrides: Mapping[str, str] = setting(
         "The commit that the layer runs in a region, regardless of the order and the soak, by region. "
         "`novacron override` writes the same entries to `fleet/overrides/` instead.",
@@ -107,6 +110,16 @@ class ArgoCd:
         "NovaCron generates AppProjects that allow only the generated objects",
         pattern=DNS_NAME,
     )
+    after: str | None = optional(
+        "Environment that gets each change first, such as `staging`. A layer waits until that environment "
+        "runs the change healthily and has finished its own `soak`. Both must use the same hub.",
+        "the environment does not wait for another one",
+        pattern=DNS_LABEL,
+    )
+    approval: bool = setting(
+        "Whether each change of a layer waits for `novacron approve`. It needs a hub. Add-ons do not wait.",
+        default=False,
+    )
     region_by_region: bool = setting(
         "Whether to roll out each commit to one region at a time, in the order of `regions`. A region is "
         "synced only while all earlier ones are healthy.",
@@ -121,8 +134,8 @@ class ArgoCd:
         only_if=(conditions.HUB,),
     )
     soak: str | None = optional(
-        "How long a hub observes the health of a changed region before it starts the next wave, such as "
-        "`10m`.",
+        "How long a hub observes the health of a changed region before it starts the next wave or "
+        "environment, such as `10m`.",
         "no soak",
         pattern=DURATION,
         only_if=(conditions.SOAKED_BY_HUB,),
@@ -183,6 +196,10 @@ class ArgoCd:
     @property
     def soak_seconds(self) -> int:
         return int(duration_seconds(self.soak)) if self.soak else 0
+
+    def needs_approval(self, layer: str) -> bool:
+        own = self.layers.get(layer, LayerSettings()).approval
+        return self.approval if own is None else own
 
     def path(self, relative_path: str) -> str:
         """Convert a path relative to the fleet's directory to one relative to the Git repository's root."""

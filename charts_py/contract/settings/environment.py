@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal
 
@@ -80,3 +81,11 @@ class Environment:
     argocd: ArgoCd
     regions: tuple[Region, ...]
     waivers: tuple[Waiver, ...] = ()
+
+
+def earlier_environments(environment: Environment, fleet: Mapping[str, Environment]) -> list[Environment]:
+    """Follow `argocd.after`, and return the environments with the nearest first. A cycle ends the list."""
+    chain = {environment.name: environment}
+    while (name := environment.argocd.after) and name in fleet and name not in chain:
+        environment = chain[name] = fleet[name]
+    return list(chain.values())[1:]

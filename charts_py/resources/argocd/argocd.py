@@ -29,6 +29,7 @@ from charts_py.resources.argocd import (
     order_policy,
     overrides,
     patches,
+    release_policies,
     stuck_rollouts,
     sync_policies,
 )
@@ -46,6 +47,7 @@ from charts_py.resources.argocd.applications import (
     root_application,
 )
 from charts_py.resources.argocd.deployed import ADOPTED, HUB, RELEASED, Deployed
+from charts_py.resources.argocd.environment_order import EnvironmentOrder
 from charts_py.resources.argocd.layers import (
     LayerObjects,
     RegionLayer,
@@ -108,12 +110,13 @@ def layer_files(
     hub_settings = _shared_settings(hub) if hub else None
     namespaces = namespaces_by_region(layers)
     by_environment = group_by(layers, lambda layer: layer.region.environment)
+    environment_order = EnvironmentOrder(environments, layers)
     for environment in environments:
         own_layers = by_environment.get(environment.name, [])
         order = _ChartOrder(dependencies.get(environment.name, ()))
         for group in _grouped(own_layers).values():
             if group[0].instance == HUB:
-                result |= _hub_files(environment.argocd, group, order, deployed)
+                result |= _hub_files(environment.argocd, group, order, environment_order, deployed)
             else:
                 result |= _cluster_files(environment.argocd, group[0], order)
         if environment.argocd.mode == "per-cluster":
@@ -171,6 +174,9 @@ def _install_files(environments: Sequence[Environment], layers: Sequence[RegionL
             result[install.SYNCS_FILE] += sync_policies.mutating_policies(namespace)
         if any(argocd.mode == "hub" and argocd.namespace == namespace for argocd in synced):
             result[install.ORDER_FILE] += order_policy.region_order_policy(namespace)
+            result[install.ORDER_FILE] += release_policies.release_policies(
+                namespace, has_mutating_policies=synced[0].has_mutating_policies
+            )
     return {**result, **stuck_rollouts.files(environments)}
 
 
@@ -217,7 +223,11 @@ def _grouped(layers: Sequence[RegionLayer]) -> dict[tuple[str, str, str], list[R
 
 
 def _hub_files(
-    argocd: ArgoCd, layers: Sequence[RegionLayer], order: _ChartOrder, deployed: Deployed
+    argocd: ArgoCd,
+    layers: Sequence[RegionLayer],
+    order: _ChartOrder,
+    environment_order: EnvironmentOrder,
+    deployed: Deployed,
 ) -> Files:
     """Return the files for one layer or chart of the regions of one environment, except its project."""
     environment, name = layers[0].region.environment, layers[0].name
@@ -229,9 +239,13 @@ def _hub_files(
     )
     previous_waves = deployed.rollout_waves(environment, name)
     # A rollout stays even for one region, because deleting it would delete that region's Application.
-    has_rollout = rolls_out(argocd, layers) or bool(previous_waves)
+    has_rollout = (
+        rolls_out(argocd, layers) or bool(previous_waves) or environment_order.has_releases(environment, name)
+    )
     if has_rollout:
-        result |= _rollout_files(argocd, layers, namespace, previous_waves)
+        applications = rollout_applications(argocd, layers, namespace, previous_waves)
+        environment_order.annotate(applications, layers)
+        result |= _rollout_files(argocd, layers, applications)
     if has_rollout or names.is_chart_layer(name):
         result |= _project_file(directory, argocd, rollout_project(part, argocd))
     if names.is_chart_layer(name):
@@ -248,12 +262,9 @@ def _hub_files(
     return result | {f"{directory}/{environment}.yaml": [parent]}
 
 
-def _rollout_files(
-    argocd: ArgoCd, layers: Sequence[RegionLayer], namespace: str, previous_waves: Mapping[str, int]
-) -> Files:
+def _rollout_files(argocd: ArgoCd, layers: Sequence[RegionLayer], applications: list[Manifest]) -> Files:
     """Return the Applications of a rollout, and the ApplicationSets that release their moved objects."""
     directory = argocd_rollout.directory(layers[0].region.environment, layers[0].name)
-    applications = rollout_applications(argocd, layers, namespace, previous_waves)
     result = {f"{directory}/{argocd_rollout.FILE}": applications}
     for layer, application in zip(layers, applications, strict=True):
         if RELEASED in layer.handovers:

@@ -2,7 +2,8 @@
 
 A rollout promotes a commit by changing the source of a region's Application (`object`). The API server
 evaluates the policy once for each Application that it could be waiting for (`params`). A denial fails the
-rollout's sync, which Argo CD retries. See `docs/development/rollout-mechanism.md`.
+rollout's sync, which Argo CD retries. The regions of the earlier environment count as one more wave, and
+are compared by release instead of by commit. See `docs/development/rollout-mechanism.md`.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from charts_py.contract.argocd import order
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.admission import match_writes, validating_policy
 from charts_py.resources.argocd.projects import API_VERSION, COMPONENT
+from charts_py.resources.argocd.rollout import COMMIT_LENGTH
 
 _SHARDS: Final = 16
 """The number of bindings. Even a status update is evaluated against every Application of its binding.
@@ -23,19 +25,21 @@ _SHARDS: Final = 16
 A binding per rollout would be cheaper, but each new team would be unprotected until someone applied it.
 """
 
+PARAMETERS: Final = {"apiVersion": API_VERSION, "kind": "Application"}
+
 _NEVER: Final = "'1970-01-01T00:00:00Z'"
 
 
-def _label(application: str, key: str) -> str:
+def label_of(application: str, key: str) -> str:
     return f"{application}.metadata.?labels[?'{key}'].orValue('')"
 
 
-def _annotation(application: str, key: str) -> str:
+def annotation_of(application: str, key: str) -> str:
     return f"{application}.metadata.?annotations[?'{key}']"
 
 
 def _has_annotation(application: str, key: str) -> str:
-    return f"{_annotation(application, key)}.hasValue()"
+    return f"{annotation_of(application, key)}.hasValue()"
 
 
 def _seconds(count: str) -> str:
@@ -50,7 +54,7 @@ def _same_source(first: str, second: str) -> str:
 
 def _wave_of(application: str) -> str:
     """Return the index of a region's wave. A region that is not listed comes after all waves."""
-    is_member = f"{_label(application, labels.REGION)} in wave.split(',')"
+    is_member = f"{label_of(application, labels.REGION)} in wave.split(',')"
     return f"(variables.waves.map(wave, {is_member}) + [true]).indexOf(true)"
 
 
@@ -63,6 +67,28 @@ def _applied_at(application: str) -> str:
 
 _WAS_OVERRIDDEN: Final = _has_annotation("oldObject", labels.OVERRIDE)
 
+CHANGES_RELEASE: Final = (
+    "!request.dryRun && (oldObject == null || (object.spec.?source.?name != oldObject.spec.?source.?name "
+    # A rollout pins an Application that follows the branch. A denial would let it go on following.
+    f"&& oldObject.spec.?source.?targetRevision.orValue('').matches('^([0-9a-f]{{{COMMIT_LENGTH}}})?$')))"
+)
+"""False for a commit that leaves the layer's manifests in this environment unchanged."""
+
+SAME_LAYER: Final = " && ".join(
+    f"{label_of('object', key)} == {label_of('params', key)}" for key in (labels.CHART, labels.PART)
+)
+
+_IS_EARLIER_ENVIRONMENT: Final = (
+    f"{label_of('object', labels.ENVIRONMENT)} != {label_of('params', labels.ENVIRONMENT)}"
+)
+
+AWAITS_ENVIRONMENT: Final = (
+    f"{CHANGES_RELEASE} && {_has_annotation('object', labels.AFTER_RELEASE)} "
+    f"&& {label_of('object', labels.AFTER)} == {label_of('params', labels.ENVIRONMENT)} "
+    f"&& !({label_of('params', labels.REGION)} "
+    f"in {annotation_of('object', labels.AFTER_LOST)}.orValue('').split(','))"
+)
+
 _PROMOTES: Final = " && ".join(
     (
         f"(oldObject == null || !({_same_source('object.spec.?source', 'oldObject.spec.?source')}) "
@@ -70,23 +96,21 @@ _PROMOTES: Final = " && ".join(
         f"|| ({_WAS_OVERRIDDEN} && !{_has_annotation('object', labels.OVERRIDE)}))",
         # Argo CD compares the rollout with Git by a dry run of every wave.
         "!request.dryRun",
-        _has_annotation("object", labels.WAVES),
         # Each add-on has its own order, like each layer.
         "object.spec.?source.?chart == params.spec.?source.?chart",
-        *(
-            f"{_label('object', key)} == {_label('params', key)}"
-            for key in (labels.CHART, labels.PART, labels.ENVIRONMENT)
-        ),
+        SAME_LAYER,
+        f"({_IS_EARLIER_ENVIRONMENT} ? {AWAITS_ENVIRONMENT} : {_has_annotation('object', labels.WAVES)})",
     )
 )
 """One condition, because the API server evaluates all conditions for every parameter and status update."""
 
 _ORDER: Final = {
+    "isEarlierEnvironment": _IS_EARLIER_ENVIRONMENT,
     # The order comes from the new commit. A moved or lost region still has its old wave in the cluster.
     "waves": f"object.metadata.annotations['{labels.WAVES}'].split(' ')",
-    "wavesAhead": f"{_wave_of('object')} - {_wave_of('params')}",
+    "wavesAhead": f"variables.isEarlierEnvironment ? 1 : {_wave_of('object')} - {_wave_of('params')}",
     # An add-on has no commit. The same sync has already applied the sources of the earlier regions.
-    "isAddOn": f"{_label('object', labels.PART)} == '{names.ADD_ONS}'",
+    "isAddOn": f"{label_of('object', labels.PART)} == '{names.ADD_ONS}'",
 }
 
 _STATE: Final = {
@@ -98,6 +122,11 @@ _STATE: Final = {
         f"{_same_source('params.spec.?source', 'variables.sync.?comparedTo.?source')} "
         "&& (variables.isAddOn || variables.sync.?revision == object.spec.source.?targetRevision)"
     ),
+    # The earlier environment can be at any commit with these manifests, so other teams' merges delay nothing.
+    "hasRelease": (
+        f"params.spec.?source.?name == {annotation_of('object', labels.AFTER_RELEASE)} "
+        "&& params.spec.?source.?name == variables.sync.?comparedTo.?source.?name"
+    ),
     # A revert can make a region Synced without another sync. That proves nothing about its hooks.
     "hasFailed": (
         "!variables.succeeded "
@@ -107,7 +136,10 @@ _STATE: Final = {
 }
 
 _SOAK: Final = {
-    "soak": f"duration({_annotation('object', labels.SOAK)}.orValue('0s'))",
+    "soak": (
+        f"duration(variables.isEarlierEnvironment ? {annotation_of('params', labels.SOAK)}.orValue('0s') "
+        f": {annotation_of('object', labels.SOAK)}.orValue('0s'))"
+    ),
     # The history omits self-heal, but also a failed sync, which can have changed the region.
     "history": "params.?status.?history.orValue([])",
     "changedAt": (
@@ -121,7 +153,7 @@ _SOAK: Final = {
         "&& (variables.wavesAhead == 1 || variables.isAddOn) "
         # So has this region if the policy has admitted it since, which an override bypasses. A refresh does
         # not move that time while the region waits, because it is part of the denied request.
-        f"&& (oldObject == null || {_WAS_OVERRIDDEN} "
+        f"&& (oldObject == null || {_WAS_OVERRIDDEN} || variables.isEarlierEnvironment "
         f"|| {_applied_at('oldObject')} < variables.changedAt + variables.soak)"
     ),
     "healthySince": (
@@ -142,7 +174,11 @@ _SOAK: Final = {
 
 _RESPONSE: Final = {
     # Add-ons, and Applications that NovaCron 3.5 generated, request no refresh.
-    "needsResponse": f"variables.needsSoak && {_has_annotation('object', labels.REFRESH)}",
+    # A rollout cannot refresh the regions of another environment.
+    "needsResponse": (
+        f"variables.needsSoak && {_has_annotation('object', labels.REFRESH)} "
+        "&& !variables.isEarlierEnvironment"
+    ),
     "requestedAt": _applied_at("params"),
     "hasResponded": (
         f"{_has_annotation('params', labels.REFRESH)} "
@@ -166,7 +202,8 @@ annotation when it has reported the result, which is Unknown after a failure.
 
 _OBSTACLES: Final = {
     _has_annotation("params", labels.OVERRIDE): "'is under an override'",
-    "!variables.hasCommit": "'does not have this commit yet'",
+    "variables.isEarlierEnvironment && !variables.hasRelease": "'does not have this release yet'",
+    "!variables.isEarlierEnvironment && !variables.hasCommit": "'does not have this commit yet'",
     "has(params.operation)": "'is syncing'",
     "variables.sync.status != 'Synced'": "'is ' + string(variables.sync.status)",
     "variables.hasFailed": "'failed its last sync'",
@@ -180,7 +217,10 @@ _OBSTACLES: Final = {
 
 
 def shard_label(environment: str, layer_or_chart: str) -> dict[str, str]:
-    """Return the label that subjects the Applications of one rollout or add-on to the policy."""
+    """Return the label that subjects the Applications of one rollout or add-on to the policy.
+
+    Environments that wait for each other all use the name of the first one.
+    """
     return {labels.ORDER_SHARD: str(zlib.crc32(f"{environment}/{layer_or_chart}".encode()) % _SHARDS)}
 
 
@@ -202,15 +242,20 @@ def region_order_policy(namespace: str) -> list[Manifest]:
         ],
         namespaces=(namespace,),
     )
-    policy["spec"]["paramKind"] = {"apiVersion": API_VERSION, "kind": "Application"}
-    return [policy, *(_for_shard(binding, shard) for shard in range(_SHARDS))]
+    policy["spec"]["paramKind"] = dict(PARAMETERS)
+    return [policy, *shard_bindings(binding)]
+
+
+def shard_bindings(template: Manifest) -> list[Manifest]:
+    """Return a copy of the binding for each shard, whose Applications are its objects and its parameters."""
+    return [_for_shard(template, shard) for shard in range(_SHARDS)]
 
 
 def _for_shard(template: Manifest, shard: int) -> Manifest:
     selector = {"matchLabels": {labels.ORDER_SHARD: str(shard)}}
     binding = deepcopy(template)
     binding["metadata"]["name"] += f".{shard}"  # a namespace has no dot, so the names cannot collide
-    binding["spec"]["matchResources"]["objectSelector"] = selector
+    binding["spec"]["matchResources"].setdefault("objectSelector", {}).update(selector)
     # The first Application of a shard has no parameters.
     binding["spec"]["paramRef"] = {"selector": selector, "parameterNotFoundAction": "Allow"}
     return binding

@@ -16,7 +16,8 @@ from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final
 
 from charts_py.contract import labels
-from charts_py.contract.accessors import mapping
+from charts_py.contract.accessors import mapping, text
+from charts_py.contract.argocd import releases
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.argocd.projects import git_source
 
@@ -47,6 +48,15 @@ IGNORE_REFRESH: Final = {
 }
 """The `ignoreDifferences` entry of a rollout that refreshes its regions. Argo CD removes the annotation."""
 
+_WITH_RELEASES: Final = f"""\
+local resolve(fields, key) =
+  if std.get(fields, key, "") in releases then {{[key]: releases[fields[key]]}} else {{}};
+local withReleases(application) = application + {{
+  metadata+: {{annotations+: resolve(application.metadata.annotations, "{labels.AFTER_RELEASE}")}},
+  spec+: {{source+: resolve(application.spec.source, "name")}},
+}};
+"""
+
 
 def refreshes_regions(argocd: ArgoCd) -> bool:
     """Return whether each attempt of a rollout makes Argo CD compare the regions without its cache.
@@ -59,6 +69,11 @@ def refreshes_regions(argocd: ArgoCd) -> bool:
 
 def directory(environment: str, layer: str) -> str:
     return f"{DIRECTORY}/{environment}/{layer}"
+
+
+def release_reference(environment: str) -> str:
+    """Return the text that the rollout's program replaces with the ID of the layer's release there."""
+    return f"release of {environment}"
 
 
 def first_wave(regions: Collection[str], previous_waves: Mapping[str, int]) -> int:
@@ -111,12 +126,17 @@ def to_jsonnet(applications: Sequence[Manifest]) -> str:
     if any("targetRevision" in mapping(application, "spec", "source") for application in applications):
         pinned = "std.mergePatch({spec: {source: {targetRevision: commit}}}, std.mergePatch(common, region))"
 
+    definitions = _release_definitions(applications)
+    if definitions:
+        pinned = f"withReleases({pinned})"
+
     common = _common(applications)
     differences = [_without(application, common) for application in applications]
     return (
         "// One Application per region, in rollout order.\n"
         f"local common = {_json(common)};\n"
         f"local regions = {_json(differences)};\n"
+        f"{definitions}"
         "function(commit) [\n"
         f"  {pinned}\n"
         "  for region in regions\n"
@@ -124,11 +144,31 @@ def to_jsonnet(applications: Sequence[Manifest]) -> str:
     )
 
 
-def from_jsonnet(text: str) -> list[Manifest]:
+def _release_definitions(applications: Sequence[Manifest]) -> str:
+    """Return the Jsonnet function that resolves each `release_reference`, or "" if there is none."""
+    if not any(text(application, "spec", "source", "name") for application in applications):
+        return ""
+
+    own_labels = mapping(applications[0], "metadata", "labels")
+    layer = "/".join(text(own_labels, key) for key in (labels.PART, labels.CHART) if key in own_labels)
+    environments = {
+        text(application, "metadata", "labels", key)
+        for application in applications
+        for key in (labels.ENVIRONMENT, labels.AFTER)
+    }
+    to_rollouts = "../" * (layer.count("/") + 2)
+    imports = ""
+    for name in sorted(environments - {""}):
+        path = f"{to_rollouts}{name}/{layer}/{releases.FILE}"
+        imports += f"  {_json(release_reference(name))}: import {_json(path)},\n"
+    return f"local releases = {{\n{imports}}};\n{_WITH_RELEASES}"
+
+
+def from_jsonnet(program: str) -> list[Manifest]:
     """Parse the output of `to_jsonnet`, or return []. Only overridden Applications have a commit."""
     try:
         common, regions = (
-            json.JSONDecoder().raw_decode(text.partition(f"local {name} = ")[2])[0]
+            json.JSONDecoder().raw_decode(program.partition(f"local {name} = ")[2])[0]
             for name in ("common", "regions")
         )
         return [_with(common, region) for region in regions]

@@ -7,7 +7,8 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from charts_py.contract.argocd import objects as argo
-from charts_py.contract.repository import is_moved_copy
+from charts_py.contract.argocd import releases
+from charts_py.contract.repository import ARGOCD, is_moved_copy
 from charts_py.generated_files.argocd_files import argocd_objects, is_rollout_file
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile
@@ -38,6 +39,8 @@ def _is_known_program(file: ChangedFile) -> bool:
     program = ((file.old if file.new is None else file.new) or b"").decode(errors="replace")
     if is_moved_copy(file.path):
         return argo.is_skipped(parse_json(_without_comments(program)))
+    if file.path.startswith(f"{ARGOCD}/") and file.path.endswith(f"/{releases.FILE}"):
+        return _is_release_program(program)
     if not is_rollout_file(file.path):
         return False
     applications = list((argocd_objects(file.path, program.encode()) or {}).values())
@@ -45,6 +48,14 @@ def _is_known_program(file: ChangedFile) -> bool:
         return _code(program) == _code(rollout.to_jsonnet(applications))
     except ValueError:
         return False
+
+
+def _is_release_program(program: str) -> bool:
+    try:
+        generated = releases.to_jsonnet(releases.from_jsonnet(program))
+    except ValueError:
+        return False
+    return _without_comments(program) == _without_comments(generated)
 
 
 def _code(program: str) -> str:

@@ -15,6 +15,7 @@ from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.repository import ARGOCD
+from charts_py.fleet.merge import deep_merge
 from charts_py.review.change import changes
 from charts_py.review.fleet.overrides.commits import Transition
 from charts_py.review.fleet.overrides.messages import kept_detail
@@ -24,6 +25,10 @@ _HOLD_ANNOTATIONS: Final = frozenset({labels.HELD_BY, labels.HOOK})
 """Make a rollout skip a held Application."""
 
 _OVERRIDE_ANNOTATIONS: Final = _HOLD_ANNOTATIONS | {
+    labels.AFTER_LOST,
+    labels.AFTER_RELEASE,
+    labels.APPROVAL,
+    labels.APPROVED,
     labels.AWAITED,
     labels.OVERRIDE,
     labels.REFRESH,
@@ -72,6 +77,8 @@ def _application_verdict(verdict: Verdict, transition: Transition) -> Iterator[V
     hidden = _OVERRIDE_ANNOTATIONS if transition.edits_override else _HOLD_ANNOTATIONS
     if verdict.old is not None and verdict.new is not None:
         old, new = _without_annotations(verdict.old, hidden), _without_annotations(verdict.new, hidden)
+        if transition.edits_override:
+            old, new = _without_release(old), _without_release(new)
         verdict = replace(verdict, old=old, new=new, changes=changes(old, new))
 
     if transition.new_pin.held_by:
@@ -87,3 +94,10 @@ def _without_annotations(application: Manifest, keys: frozenset[str]) -> Manifes
     metadata = mapping(application, "metadata")
     annotations = {key: value for key, value in mapping(metadata, "annotations").items() if key not in keys}
     return {**application, "metadata": {**metadata, "annotations": annotations}}
+
+
+def _without_release(application: Manifest) -> Manifest:
+    """An overridden Application has no release, and waits for no other environment."""
+    return deep_merge(
+        application, {"metadata": {"labels": {labels.AFTER: None}}, "spec": {"source": {"name": None}}}
+    )

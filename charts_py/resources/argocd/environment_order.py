@@ -1,0 +1,109 @@
+"""Make the first wave of a rollout wait for the earlier environment, and for an approval.
+
+Later waves follow the first one, so a newer release in the earlier environment does not strand them.
+`order_policy.py` and `release_policies.py` enforce the annotations.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain
+
+from charts_py.contract import labels
+from charts_py.contract.argocd import order, releases
+from charts_py.contract.grouping import group_by
+from charts_py.contract.manifest import Manifest
+from charts_py.contract.repository import ARGOCD
+from charts_py.contract.settings.delivery import ArgoCd
+from charts_py.contract.settings.environment import Environment, earlier_environments
+from charts_py.resources.argocd import rollout
+from charts_py.resources.argocd.layers import RegionLayer
+from charts_py.resources.argocd.order_policy import shard_label
+
+
+class EnvironmentOrder:
+    """What the layers of a fleet wait for, apart from the earlier regions of their own environment."""
+
+    def __init__(self, environments: Sequence[Environment], layers: Iterable[RegionLayer]) -> None:
+        self._environments = {environment.name: environment for environment in environments}
+        self._layers = group_by(layers, lambda layer: (layer.region.environment, layer.name))
+
+    def has_releases(self, environment: str, layer: str) -> bool:
+        """Return whether a layer needs the IDs of its releases, and therefore a rollout."""
+        argocd = self._environments[environment].argocd
+        is_awaited = any(other.argocd.after == environment for other in self._environments.values())
+        return is_awaited or argocd.after is not None or argocd.needs_approval(layer)
+
+    def _awaited_layers(self, environment: str, layer: str) -> list[RegionLayer]:
+        """Return the layer in each region of the earlier environment, or [] if it does not wait."""
+        after = self._environments[environment].argocd.after
+        if after not in self._environments:
+            return []
+        lost = self._environments[after].argocd.lost_regions
+        earlier = [each for each in self._layers.get((after, layer), ()) if each.region.name not in lost]
+        # A removal from both environments is a release like any other.
+        is_removed = not any(each.objects for each in self._layers[environment, layer])
+        return earlier if is_removed or any(each.objects for each in earlier) else []
+
+    def annotate(self, applications: Sequence[Manifest], layers: Sequence[RegionLayer]) -> None:
+        """Change the Applications of one rollout in place. Each belongs to one of the `layers`."""
+        environment, name = self._environments[layers[0].region.environment], layers[0].name
+        if not self.has_releases(environment.name, name):
+            return
+
+        first_environment = [environment, *earlier_environments(environment, self._environments)][-1]
+        awaited = self._awaited_layers(environment.name, name)
+        is_rolled_back = any(each.override for each in awaited)
+        for application, layer in zip(applications, layers, strict=True):
+            metadata = application["metadata"]
+            metadata["labels"] |= shard_label(first_environment.name, name)
+            if layer.override:
+                # Otherwise the approval for ending one override would also end an identical later one.
+                metadata["annotations"][labels.APPROVED] = "none"
+                continue
+
+            application["spec"]["source"]["name"] = rollout.release_reference(environment.name)
+            is_first = not order.earlier_regions(application)
+            if awaited and (is_first or is_rolled_back):
+                earlier = self._environments[awaited[0].region.environment]
+                metadata["labels"][labels.AFTER] = earlier.name
+                metadata["annotations"] |= _after_annotations(earlier, is_rolled_back=is_rolled_back)
+            if is_first:
+                metadata["annotations"] |= _approval_annotations(
+                    environment.argocd, name, waits=bool(awaited)
+                )
+
+    def release_programs(self, files: Mapping[str, Sequence[str]]) -> dict[str, str]:
+        """Return the programs that compute the releases' IDs, by their paths in `argocd/`.
+
+        `files` has the paths of the manifests in the repository, by `RegionLayer.directory`.
+        """
+        programs = {}
+        for (environment, name), layers in self._layers.items():
+            if self.has_releases(environment, name):
+                directory = rollout.directory(environment, name)
+                paths = sorted(chain.from_iterable(files.get(layer.directory, ()) for layer in layers))
+                root = posixpath.join(*[".."] * len(f"{ARGOCD}/{directory}".split("/")))
+                programs[f"{directory}/{releases.FILE}"] = releases.to_jsonnet(
+                    f"{root}/{each}" for each in paths
+                )
+        return programs
+
+
+def _after_annotations(earlier: Environment, *, is_rolled_back: bool) -> dict[str, str]:
+    # The earlier environment can get its override after this rollout has seen the same commit.
+    release = releases.OVERRIDDEN if is_rolled_back else rollout.release_reference(earlier.name)
+    annotations = {labels.AFTER_RELEASE: release}
+    if earlier.argocd.lost_regions:
+        annotations[labels.AFTER_LOST] = ",".join(earlier.argocd.lost_regions)
+    return annotations
+
+
+def _approval_annotations(argocd: ArgoCd, layer: str, *, waits: bool) -> dict[str, str]:
+    if argocd.needs_approval(layer):
+        return {labels.APPROVAL: releases.EVERY_RELEASE}
+    if waits and not argocd.has_mutating_policies:
+        # Only a mutating policy can tell that the earlier environment has no Application yet.
+        return {labels.APPROVAL: releases.FIRST_RELEASE}
+    return {}
