@@ -9,6 +9,7 @@ argocd:
   mode: hub
   repoURL: https://github.com/novacron/novacron.git
   revision: main
+  after: staging
 
 defaults:
   kubernetes: "1.36"

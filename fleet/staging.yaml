@@ -11,7 +11,7 @@ argocd:
 
 regions:
   - name: us-east-1
-    cluster: staging-us-east-1
+    cluster: staging
     kubernetes: "1.36"
     provider: aws
     api:

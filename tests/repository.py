@@ -76,6 +76,8 @@ class Repository:
         for file in (directory / "fleet").glob("*.yaml"):
             if only and file.stem not in (only, "_all"):
                 file.unlink()
+            elif only:  # The earlier environment is gone.
+                file.write_text(file.read_text().replace("  after: staging\n", ""))
         return cls(root=directory)
 
     def novacron(self, *arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:

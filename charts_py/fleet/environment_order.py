@@ -47,7 +47,7 @@ def _used_keys(argocd: ArgoCd) -> Iterator[KeyPath]:
     if argocd.approval:
         yield ("argocd", "approval")
     for layer, settings in argocd.layers.items():
-        if settings.approval:
+        if settings.approval is not None:
             yield ("argocd", "layers", layer, "approval")
 
 

@@ -18,6 +18,7 @@ from charts_py.contract import names
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.read import read_fleet
 from charts_py.resources.argocd.applications import rolls_out
+from charts_py.resources.argocd.environment_order import EnvironmentOrder
 from tests.harness.git_repository import GitRepository
 from tests.repository import Repository, changed_paths
 
@@ -88,10 +89,13 @@ def region_applications(environment: Environment, layer: str) -> list[str]:
 
 def all_applications(environments: Sequence[Environment]) -> list[str]:
     applications = [names.argocd_application(layer) for layer in LAYERS]
+    order = EnvironmentOrder(environments, layers=())
     for environment in environments:
         for layer in LAYERS:
             applications += region_applications(environment, layer)
-            if rolls_out(environment.argocd, environment.regions):
+            if rolls_out(environment.argocd, environment.regions) or order.has_releases(
+                environment.name, layer
+            ):
                 applications.append(names.rollout_application(environment.name, layer))
     return applications
 

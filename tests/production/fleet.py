@@ -81,6 +81,7 @@ def _settings(repository_url: str) -> dict[str, Any]:
     }
     settings["regions"] = [region, second_region]
     settings["images"]["registry"] = "docker.io"
+    del settings["argocd"]["after"]
     settings["argocd"] |= {"repoURL": repository_url, "lostRegions": [SECOND_REGION]}
     return dict(settings)
 

@@ -79,9 +79,13 @@ def test_new_region_changes_only_region_lists_and_restarts_no_other_pods(reposit
         for layer in ("core", "dwcp", "monitoring")
         for name in (
             f"rollouts/production/{layer}/applications.jsonnet",
+            f"rollouts/production/{layer}/release.libsonnet",
             f"applicationsets/{layer}/AppProject.argoproj.io_argocd_novacron-{layer}.yaml",
         )
-    } | {"argocd/rollouts/production/federation/applications.jsonnet"}
+    } | {
+        f"argocd/rollouts/production/federation/{name}"
+        for name in ("applications.jsonnet", "release.libsonnet")
+    }
     add_ons = {
         "argocd/applicationsets/add-ons/AppProject.argoproj.io_argocd_novacron-add-ons.yaml",
         "argocd/applicationsets/add-ons/production/sa-east-1.yaml",

@@ -403,7 +403,8 @@ def test_code_in_the_guide_runs(fleet):
     (app / "dashboards.yaml").write_text("{apiVersion: v1, kind: ConfigMap, metadata: {name: dashboards}}")
     (app / "test_app.py").write_text(test)
     shutil.copytree(EXAMPLE / "fleet/app/cache", app / "cache")
-    shutil.copy(ROOT / "fleet/production.yaml", fleet.root / "fleet")
+    production = (ROOT / "fleet/production.yaml").read_text()
+    (fleet.root / "fleet/production.yaml").write_text(production.replace("  after: staging\n", ""))
     path = f"{ROOT / '.novacron/bin'}{os.pathsep}{os.environ['PATH']}"
     assert "1 passed" in program_output(
         sys.executable, "-m", "pytest", "-q", "fleet/app", cwd=fleet.root, PATH=path

@@ -128,7 +128,7 @@ def starter():
 
 def production():
     fleet = yaml.safe_load((Path(__file__).parents[2] / "fleet/production.yaml").read_text())
-    fleet["argocd"].pop("after", None)  # Each fleet has one environment.
+    del fleet["argocd"]["after"]  # Each fleet has one environment.
     return fleet
 
 

@@ -45,13 +45,13 @@ spec:
     namespace: novacron-system
   - name: eu-west-1
     namespace: velero
-  - name: staging-us-east-1
+  - name: staging
     namespace: istio-system
-  - name: staging-us-east-1
+  - name: staging
     namespace: novacron
-  - name: staging-us-east-1
+  - name: staging
     namespace: novacron-system
-  - name: staging-us-east-1
+  - name: staging
     namespace: velero
   - name: us-east-1
     namespace: istio-system

@@ -21,63 +21,42 @@ spec:
   generators:
   - list:
       elements:
-      - region: us-east-1
-        cluster: staging-us-east-1
+      - path: argocd/rollouts/staging/core
   template:
     metadata:
-      name: novacron-staging-{{.region}}-core
+      name: novacron-staging-core-rollout
       labels:
         novacron.io/environment: staging
-        novacron.io/region: '{{.region}}'
         novacron.io/part: core
       annotations:
         argocd.argoproj.io/compare-options: ServerSideDiff=true
-        novacron.io/prunes-removed: "true"
+        argocd.argoproj.io/client-side-apply-migration-manager: argocd-applicationset-controller
+      finalizers:
+      - resources-finalizer.argocd.argoproj.io
     spec:
-      project: novacron-core
+      project: novacron-core-rollout
       source:
         repoURL: https://github.com/novacron/novacron.git
         targetRevision: main
-        path: generated/staging/{{.region}}/core
+        path: '{{.path}}'
         directory:
-          recurse: true
+          jsonnet:
+            tlas:
+            - name: commit
+              value: $ARGOCD_APP_REVISION
       destination:
-        name: '{{.cluster}}'
-        namespace: novacron
+        server: https://kubernetes.default.svc
+        namespace: argocd
       syncPolicy:
         automated:
           prune: true
           selfHeal: true
         syncOptions:
         - ServerSideApply=true
-        - ApplyOutOfSyncOnly=true
         retry:
-          limit: 10
+          limit: -1
+          refresh: true
           backoff:
             duration: 10s
             factor: 2
             maxDuration: 1m
-      ignoreDifferences:
-      - group: apps
-        kind: Deployment
-        name: novacron-api
-        namespace: novacron
-        jsonPointers:
-        - /spec/replicas
-      - group: apps
-        kind: StatefulSet
-        name: novacron-consensus
-        namespace: novacron
-        jsonPointers:
-        - /spec/replicas
-      - group: ""
-        kind: Service
-        name: novacron-api
-        namespace: novacron
-        jsonPointers:
-        - /spec/selector/rollouts-pod-template-hash
-  syncPolicy:
-    preserveResourcesOnDeletion: true
-  preservedFields:
-    annotations:
-    - argocd.argoproj.io/deletion-approved

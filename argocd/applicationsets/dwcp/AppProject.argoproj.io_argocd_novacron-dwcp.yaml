@@ -21,7 +21,7 @@ spec:
     namespace: novacron
   - name: eu-west-1
     namespace: novacron
-  - name: staging-us-east-1
+  - name: staging
     namespace: novacron
   - name: us-east-1
     namespace: novacron

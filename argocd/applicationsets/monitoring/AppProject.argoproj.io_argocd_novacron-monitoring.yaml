@@ -21,7 +21,7 @@ spec:
     namespace: monitoring
   - name: eu-west-1
     namespace: monitoring
-  - name: staging-us-east-1
+  - name: staging
     namespace: monitoring
   - name: us-east-1
     namespace: monitoring

@@ -29,7 +29,7 @@ def test_synth_warns_about_the_unchanged_volumes_of_a_region_that_moves_to_anoth
 
     argocd = files_of("argocd")
     for path, content in argocd.items():
-        argocd[path] = content.replace(b"cluster: staging-us-east-1", b"cluster: replacement")
+        argocd[path] = content.replace(b'"name": "staging"', b'"name": "replacement"')
     region = "generated/staging/us-east-1"
     plans = [plan_writes(ROOT, region, files_of(region)), plan_writes(ROOT, "argocd", argocd)]
     assert any("novacron-consensus" in headline(line) for line in change_warnings(ROOT, plans))

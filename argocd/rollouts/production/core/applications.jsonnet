@@ -13,7 +13,7 @@ local common = {
       "app.kubernetes.io/managed-by": "novacron-generator",
       "novacron.io/environment": "production",
       "novacron.io/part": "core",
-      "novacron.io/order-shard": "4"
+      "novacron.io/order-shard": "5"
     },
     "annotations": {
       "argocd.argoproj.io/compare-options": "ServerSideDiff=true",
@@ -28,7 +28,8 @@ local common = {
       "repoURL": "https://github.com/novacron/novacron.git",
       "directory": {
         "recurse": true
-      }
+      },
+      "name": "release of production"
     },
     "destination": {
       "namespace": "novacron"
@@ -54,10 +55,12 @@ local regions = [
     "metadata": {
       "name": "novacron-production-us-east-1-core",
       "labels": {
-        "novacron.io/region": "us-east-1"
+        "novacron.io/region": "us-east-1",
+        "novacron.io/after": "staging"
       },
       "annotations": {
-        "argocd.argoproj.io/sync-wave": "0"
+        "argocd.argoproj.io/sync-wave": "0",
+        "novacron.io/after-release": "release of staging"
       }
     },
     "spec": {
@@ -184,7 +187,17 @@ local regions = [
     }
   }
 ];
+local releases = {
+  "release of production": import "../../production/core/release.libsonnet",
+  "release of staging": import "../../staging/core/release.libsonnet",
+};
+local resolve(fields, key) =
+  if std.get(fields, key, "") in releases then {[key]: releases[fields[key]]} else {};
+local withReleases(application) = application + {
+  metadata+: {annotations+: resolve(application.metadata.annotations, "novacron.io/after-release")},
+  spec+: {source+: resolve(application.spec.source, "name")},
+};
 function(commit) [
-  std.mergePatch(common, region) + {spec+: {source+: {targetRevision: commit}}}
+  withReleases(std.mergePatch(common, region) + {spec+: {source+: {targetRevision: commit}}})
   for region in regions
 ]

@@ -13,7 +13,7 @@ local common = {
       "app.kubernetes.io/managed-by": "novacron-generator",
       "novacron.io/environment": "production",
       "novacron.io/part": "dwcp",
-      "novacron.io/order-shard": "14"
+      "novacron.io/order-shard": "15"
     },
     "annotations": {
       "argocd.argoproj.io/compare-options": "ServerSideDiff=true",
@@ -28,7 +28,8 @@ local common = {
       "repoURL": "https://github.com/novacron/novacron.git",
       "directory": {
         "recurse": true
-      }
+      },
+      "name": "release of production"
     },
     "destination": {
       "namespace": "novacron"
@@ -69,10 +70,12 @@ local regions = [
     "metadata": {
       "name": "novacron-production-us-east-1-dwcp",
       "labels": {
-        "novacron.io/region": "us-east-1"
+        "novacron.io/region": "us-east-1",
+        "novacron.io/after": "staging"
       },
       "annotations": {
-        "argocd.argoproj.io/sync-wave": "0"
+        "argocd.argoproj.io/sync-wave": "0",
+        "novacron.io/after-release": "release of staging"
       }
     },
     "spec": {
@@ -123,7 +126,17 @@ local regions = [
     }
   }
 ];
+local releases = {
+  "release of production": import "../../production/dwcp/release.libsonnet",
+  "release of staging": import "../../staging/dwcp/release.libsonnet",
+};
+local resolve(fields, key) =
+  if std.get(fields, key, "") in releases then {[key]: releases[fields[key]]} else {};
+local withReleases(application) = application + {
+  metadata+: {annotations+: resolve(application.metadata.annotations, "novacron.io/after-release")},
+  spec+: {source+: resolve(application.spec.source, "name")},
+};
 function(commit) [
-  std.mergePatch(common, region) + {spec+: {source+: {targetRevision: commit}}}
+  withReleases(std.mergePatch(common, region) + {spec+: {source+: {targetRevision: commit}}})
   for region in regions
 ]

@@ -13,7 +13,7 @@ local common = {
       "app.kubernetes.io/managed-by": "novacron-generator",
       "novacron.io/environment": "production",
       "novacron.io/part": "federation",
-      "novacron.io/order-shard": "5"
+      "novacron.io/order-shard": "14"
     },
     "annotations": {
       "argocd.argoproj.io/compare-options": "ServerSideDiff=true",
@@ -28,7 +28,8 @@ local common = {
       "repoURL": "https://github.com/novacron/novacron.git",
       "directory": {
         "recurse": true
-      }
+      },
+      "name": "release of production"
     },
     "destination": {
       "name": "karmada",
@@ -99,7 +100,16 @@ local regions = [
     }
   }
 ];
+local releases = {
+  "release of production": import "../../production/federation/release.libsonnet",
+};
+local resolve(fields, key) =
+  if std.get(fields, key, "") in releases then {[key]: releases[fields[key]]} else {};
+local withReleases(application) = application + {
+  metadata+: {annotations+: resolve(application.metadata.annotations, "novacron.io/after-release")},
+  spec+: {source+: resolve(application.spec.source, "name")},
+};
 function(commit) [
-  std.mergePatch(common, region) + {spec+: {source+: {targetRevision: commit}}}
+  withReleases(std.mergePatch(common, region) + {spec+: {source+: {targetRevision: commit}}})
   for region in regions
 ]

@@ -1,0 +1,106 @@
+// Made by novacron from fleet/. Do not edit: change it there, then run `novacron synth`. File: argocd/rollouts/staging/core/applications.jsonnet
+// One Application per region, in rollout order.
+local common = {
+  "apiVersion": "argoproj.io/v1alpha1",
+  "kind": "Application",
+  "metadata": {
+    "name": "novacron-staging-us-east-1-core",
+    "namespace": "argocd",
+    "labels": {
+      "app": "novacron",
+      "app.kubernetes.io/name": "novacron",
+      "app.kubernetes.io/component": "delivery",
+      "app.kubernetes.io/part-of": "novacron",
+      "app.kubernetes.io/managed-by": "novacron-generator",
+      "novacron.io/environment": "staging",
+      "novacron.io/region": "us-east-1",
+      "novacron.io/part": "core",
+      "novacron.io/order-shard": "5"
+    },
+    "annotations": {
+      "argocd.argoproj.io/sync-wave": "0",
+      "argocd.argoproj.io/compare-options": "ServerSideDiff=true",
+      "novacron.io/prunes-removed": "true",
+      "argocd.argoproj.io/manifest-generate-paths": ".",
+      "novacron.io/waves": "us-east-1"
+    }
+  },
+  "spec": {
+    "project": "novacron-core",
+    "source": {
+      "repoURL": "https://github.com/novacron/novacron.git",
+      "path": "generated/staging/us-east-1/core",
+      "directory": {
+        "recurse": true
+      },
+      "name": "release of staging"
+    },
+    "destination": {
+      "name": "staging",
+      "namespace": "novacron"
+    },
+    "syncPolicy": {
+      "automated": {
+        "prune": true,
+        "selfHeal": true
+      },
+      "syncOptions": [
+        "ServerSideApply=true",
+        "ApplyOutOfSyncOnly=true"
+      ],
+      "retry": {
+        "limit": 10,
+        "backoff": {
+          "duration": "10s",
+          "factor": 2,
+          "maxDuration": "1m"
+        }
+      }
+    },
+    "ignoreDifferences": [
+      {
+        "group": "apps",
+        "kind": "Deployment",
+        "name": "novacron-api",
+        "namespace": "novacron",
+        "jsonPointers": [
+          "/spec/replicas"
+        ]
+      },
+      {
+        "group": "apps",
+        "kind": "StatefulSet",
+        "name": "novacron-consensus",
+        "namespace": "novacron",
+        "jsonPointers": [
+          "/spec/replicas"
+        ]
+      },
+      {
+        "group": "",
+        "kind": "Service",
+        "name": "novacron-api",
+        "namespace": "novacron",
+        "jsonPointers": [
+          "/spec/selector/rollouts-pod-template-hash"
+        ]
+      }
+    ]
+  }
+};
+local regions = [
+  {}
+];
+local releases = {
+  "release of staging": import "../../staging/core/release.libsonnet",
+};
+local resolve(fields, key) =
+  if std.get(fields, key, "") in releases then {[key]: releases[fields[key]]} else {};
+local withReleases(application) = application + {
+  metadata+: {annotations+: resolve(application.metadata.annotations, "novacron.io/after-release")},
+  spec+: {source+: resolve(application.spec.source, "name")},
+};
+function(commit) [
+  withReleases(std.mergePatch(common, region) + {spec+: {source+: {targetRevision: commit}}})
+  for region in regions
+]
