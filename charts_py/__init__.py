@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from charts_py.charts.component import Component as Component
     from charts_py.charts.connectable import Connectable as Connectable
     from charts_py.charts.credentials import Credentials as Credentials
+    from charts_py.charts.exposures import Route as Route
     from charts_py.charts.manifests import ManifestError as ManifestError
     from charts_py.charts.manifests import Manifests as Manifests
     from charts_py.charts.manifests import MissingObjectError as MissingObjectError
@@ -104,6 +105,7 @@ _HOMES = {
     "RegionChart": "charts_py.charts.region",
     "RegionError": "charts_py.fleet.python_region",
     "RenderError": "charts_py.charts.manifests",
+    "Route": "charts_py.charts.exposures",
     "Secrets": "charts_py.charts.add_ons",
     "StorageClasses": "charts_py.charts.cluster",
     "Traces": "charts_py.charts.add_ons",

@@ -34,6 +34,7 @@ _DERIVED_FIELDS = frozenset(
         "federated_others",
         "neighbors",
         "listed_add_ons",
+        "has_gateways",
         "synced_by_argocd",
         "separate_applications",
         "manifest_directories",

@@ -10,6 +10,7 @@ import constructs
 from charts_py.charts.component import BuiltIn
 from charts_py.charts.connectable import Connectable
 from charts_py.charts.credentials import Credentials, add_account
+from charts_py.charts.exposures import Route, expose
 from charts_py.charts.manifests import MissingObjectError
 from charts_py.contract import names
 from charts_py.contract.access import flows, ports
@@ -146,6 +147,35 @@ class Mesh(BuiltIn):
     def authorization_policies(self) -> list[cdk8s.ApiObject]:
         """The AuthorizationPolicies."""
         return self.objects("AuthorizationPolicy")
+
+    def expose(
+        self,
+        service: constructs.IConstruct,
+        *,
+        host: str,
+        path: str = "/",
+        port: int | str | None = None,
+        publish: bool = True,
+        ingress: bool | None = None,
+    ) -> Route:
+        """Serve a Service to the internet over HTTPS, with a certificate, a DNS record and network access.
+
+        Args:
+            service: A cdk8s-plus Service, the `ApiObject` of a Service, or a construct with exactly one
+                Service, such as a `cdk8s.Helm` or a `cdk8s.Include`.
+            host: The public host name. It cannot be a wildcard.
+            path: The prefix that the Service gets, such as `/api`. It is not removed from the requests.
+                Other Services can have other paths of the same host.
+            port: The number or name of the Service's port, if it has several.
+            publish: Whether the DNS record points to this region. Only one region may publish a host.
+            ingress: Whether to add a NetworkPolicy that admits the gateway. By default, it is added only if
+                a NetworkPolicy in the app isolates the pods. Pass True if such a policy is managed elsewhere.
+
+        Raises:
+            MissingObjectError: The region lacks `serviceMesh.enabled` or `dns.issuer`.
+            ValueError: The host, path or port is not valid, or `service` is not one Service with a namespace.
+        """
+        return expose(self.region, service, host=host, path=path, port=port, publish=publish, ingress=ingress)
 
 
 class Dns(BuiltIn):

@@ -13,7 +13,7 @@ from charts_py.contract.accessors import text
 from charts_py.contract.finding import Finding
 from charts_py.contract.repository import APP, GENERATED
 from charts_py.contract.risks import RiskRule
-from charts_py.generated_files.git_tree import ChangedFile, GitComparison
+from charts_py.generated_files.git_tree import ChangedFile, GitComparison, WorkingTree
 from charts_py.inputs.git import resolve_base
 from charts_py.review.model import NotEvaluated, Report, Verdict
 
@@ -68,7 +68,7 @@ def build_report(
 
     sources = Sources(root, base, comparison.paths)
     report = review_generated(root, base, files, destinations, sources, takeovers=takeovers)
-    report = _with_chart_objects(root, files, report, sources, fetch=fetch)
+    report = _with_chart_objects(root, files, report, sources, destinations, fetch=fetch)
 
     verdicts = with_upgrade_risks(
         report.verdicts, root, comparison.paths, old=sources.old_settings, new=sources.new_settings
@@ -124,17 +124,25 @@ def _review_hand_written(
 
 
 def _with_chart_objects(
-    root: Path, files: Sequence[ChangedFile], report: Report, sources: Sources, *, fetch: bool
+    root: Path,
+    files: Sequence[ChangedFile],
+    report: Report,
+    sources: Sources,
+    destinations: Destinations,
+    *,
+    fetch: bool,
 ) -> Report:
     """Add the objects inside changed Helm charts. The renderers are loaded only if an Application changes."""
     if not any(text(verdict.new or verdict.old, "kind") == "Application" for verdict in report.verdicts):
         return report
 
     from charts_py.review.fleet.add_on_charts import review_charts
+    from charts_py.review.fleet.gateway_balancers import with_gateway_balancers
 
     cache = fetch_option.cache(fetch=fetch)
     charts = review_charts(files, report.verdicts, root, cache, sources.fleet_file, fetch=fetch)
-    return replace(report, verdicts=()).extended(charts)
+    verdicts = with_gateway_balancers(charts.verdicts, WorkingTree(root), destinations.after)
+    return replace(report, verdicts=()).extended(replace(charts, verdicts=verdicts))
 
 
 def _with_missing_image_entries(root: Path, verdicts: list[Verdict]) -> list[Verdict]:

@@ -335,6 +335,11 @@ class Region(FleetSettings):
         "The keys that the fleet file lists under `addOns`. Set only in a region without the runtime.",
         default=(),
     )
+    has_gateways: bool = setting(
+        "Whether a Gateway in the cluster selects the ingress gateway. Set only for the add-ons, after your "
+        "app has run.",
+        default=False,
+    )
     synced_by_argocd: bool = setting("Whether Argo CD applies the region's manifests.", default=False)
     separate_applications: bool = setting(
         "Whether Argo CD syncs each chart and manifest directory with its own Application.", default=False

@@ -26,7 +26,7 @@ class RiskRule(StrEnum):
     ACCESS_KEPT = (
         "access-kept",
         WARNING,
-        "A database user or network access that a team no longer declares stays in force.",
+        "A database user, host or network access that a team no longer declares stays in force.",
     )
     ACCESS_LEFT = (
         "access-left",
@@ -206,7 +206,7 @@ class RiskRule(StrEnum):
         "load-balancer-replaced",
         DANGER,
         "A load balancer changes between public and private, and gets another address. This is a warning, "
-        "except for the DWCP gateway.",
+        "except for the DWCP gateway, and for an ingress gateway that loses its load balancer.",
     )
     MAJOR_VERSION = "major-version", WARNING, "A container image or Helm chart moves to a new major version."
     MANIFESTS_OUTDATED = "manifests-outdated", DANGER, "The generated manifests do not match their sources."

@@ -19,6 +19,10 @@ _OUR_SPELLING: Final[dict[KeyPath, str]] = {
         "delete it, because consensus.rights always applies in a mesh. List each client's ServiceAccount "
         "there, with name and namespace"
     ),
+    ("serviceMesh", "loadBalancer"): (
+        "delete it. The ingress gateway now gets a public load balancer if api.host is set or any Gateway "
+        "selects it, so read the upgrade notes if one of your Gateways must stay private"
+    ),
     ("grafana",): _GRAFANA,
     ("monitoring", "grafana"): _GRAFANA,
     ("jaeger",): _JAEGER,

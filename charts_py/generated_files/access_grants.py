@@ -1,7 +1,7 @@
 """Recognize the teams' access grants among the generated files.
 
-A *grant* is an account of `add_user` or `add_database`, or one policy of `allow_from`. If the chart has its
-own Application, `core` syncs the grant, independently of the workload that needs it.
+A *grant* is an account of `add_user` or `add_database`, one policy of `allow_from`, or the claim of `expose`.
+If the chart has its own Application, `core` syncs the grant, independently of the workload that needs it.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from charts_py.contract import names, path_checks
+from charts_py.contract import exposure, names, path_checks
 from charts_py.contract.accessors import mappings
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.repository import GENERATED, GRANTS_FILE
@@ -26,16 +26,19 @@ from charts_py.output.canonical import provenance_header
 ACCOUNT_KIND: Final = "ExternalSecret"
 """The kind that generates an account's password, and so stands for all objects of the account."""
 MESH_KIND: Final = "AuthorizationPolicy"
+POLICY_KINDS: Final = (MESH_KIND, "NetworkPolicy")
+CLAIM_KIND: Final = "VirtualService"
 GROUP_BY_KIND: Final = {
     ACCOUNT_KIND: "external-secrets.io",
     MESH_KIND: "security.istio.io",
     "NetworkPolicy": "networking.k8s.io",
+    CLAIM_KIND: exposure.ISTIO_GROUP,
 }
 
 MISSING_ACCESS: Final = "the override of {layer} runs a release that needs access that core does not have"
 RESTORE_ADVICE: Final = (
-    "unless the access was revoked on purpose, restore the call of add_user, add_database or allow_from in "
-    "the app, and remove any patch or override of core that withholds it"
+    "unless the access was revoked on purpose, restore the call of add_user, add_database, allow_from or "
+    "expose in the app, and remove any patch or override of core that withholds it"
 )
 
 _ACCOUNT_NAME: Final = re.compile(r"((?:postgresql|redis)\.[^.]+\.[^.]+)(?:\.ca)?")
@@ -68,7 +71,7 @@ class Grant:
     @property
     def patch_targets(self) -> list[ObjectId]:
         """The identities under which a patch can delete the grant."""
-        aliases = [self.name] if self.kind == ACCOUNT_KIND else [self.name, self.name.rpartition(".")[0]]
+        aliases = [self.name, self.name.rpartition(".")[0]] if self.kind in POLICY_KINDS else [self.name]
         group = GROUP_BY_KIND[self.kind]
         return [
             ObjectId(group=group, kind=self.kind, namespace=self.namespace, name=name) for name in aliases
@@ -114,8 +117,10 @@ def grant_of(manifest: Manifest) -> Grant | None:
     if account := _ACCOUNT_NAME.fullmatch(identity.name):
         return Grant(ACCOUNT_KIND, identity.namespace, account[1])
 
-    is_policy = identity.kind in GROUP_BY_KIND and identity.kind != ACCOUNT_KIND
-    if not is_policy or not _POLICY_NAME.fullmatch(identity.name):
+    if exposure.is_claim_part(identity):
+        return Grant(CLAIM_KIND, identity.namespace, identity.name)
+
+    if identity.kind not in POLICY_KINDS or not _POLICY_NAME.fullmatch(identity.name):
         return None
     rules = mappings(manifest, "spec", "rules" if identity.kind == MESH_KIND else "ingress")
     clients = json.dumps([rule.get("from") for rule in rules], sort_keys=True, default=str)

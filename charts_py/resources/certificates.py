@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import timedelta
 from typing import Final
 
@@ -36,7 +36,15 @@ def for_app(region: Region, app: str, *, component: str) -> list[Manifest]:
     return for_requests(region, certificates.workload_certificate(region, app), component=component)
 
 
-def for_gateway(secret: str, hosts: Sequence[str], issuer: Issuer, *, component: str) -> Manifest:
+def for_gateway(
+    secret: str,
+    hosts: Sequence[str],
+    issuer: Issuer,
+    *,
+    component: str,
+    app: str = names.API,
+    annotations: Mapping[str, str] | None = None,
+) -> Manifest:
     """Return the Certificate for the public hosts that the mesh gateway serves.
 
     It sets no duration, because public issuers choose their own. It is synced together with the gateway's
@@ -54,8 +62,9 @@ def for_gateway(secret: str, hosts: Sequence[str], issuer: Issuer, *, component:
         "Certificate",
         secret,
         namespace=names.ISTIO_NAMESPACE,
-        app=names.API,
+        app=app,
         component=component,
+        annotations=annotations,
         spec=spec,
     )
 

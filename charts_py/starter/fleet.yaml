@@ -46,9 +46,8 @@ defaults:
   dwcp:
     # The number of etcd members per region. Use 3 to survive the loss of one member.
     acp: {nodes: 1}
-  # If you enable the mesh, it gets a load balancer only when api.host is set.
-  serviceMesh: {loadBalancer: withHost, loadBalancerClass: auto}
   # On AWS, a load balancer that you add later needs its class.
+  serviceMesh: {loadBalancerClass: auto}
   network: {dwcpBalancerClass: auto}
   security:
     certificates: self-signed

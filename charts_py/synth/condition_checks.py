@@ -55,10 +55,6 @@ def _sets_autoscaler(use: Use) -> bool:
     return bool(target == use.value)
 
 
-def _has_gateway(region: Region) -> bool:
-    return region.service_mesh.enabled and region.api.host is not None
-
-
 def _restricts_senders(region: Region) -> bool:
     return all(sender.cidrs for sender in region.senders)
 
@@ -116,7 +112,7 @@ CHECKS: Final[Mapping[Condition, Callable[[Use], object]]] = {
     conditions.PLAIN_HTTP: lambda use: not is_met(conditions.MESH, use),
     conditions.API_HOST: lambda use: use.region.api.host,
     conditions.PUBLISHED_NAMES: lambda use: (
-        _has_gateway(use.region)
+        is_met(conditions.MESH, use)
         or (is_met(conditions.DWCP, use) and is_met(conditions.DWCP_ENDPOINT, use))
         or use.installs("externalDns")
     ),

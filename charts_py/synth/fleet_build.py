@@ -35,6 +35,7 @@ from charts_py.synth.committed import Committed, forgotten_text
 from charts_py.synth.delete_hooks import refuse_delete_hooks
 from charts_py.synth.disabled_accounts import with_disabled_accounts
 from charts_py.synth.grant_history import missing_access_warnings
+from charts_py.synth.ingress_gateways import IngressGateways
 from charts_py.synth.kept_grants import with_kept_grants, without_revoking_patches
 from charts_py.synth.overrides import Overrides
 from charts_py.synth.parallelism import region_processes
@@ -45,6 +46,7 @@ from charts_py.synth.removals import Removals, find_removals, refuse_stranded_ob
 from charts_py.synth.session import BuildSession
 from charts_py.synth.shared_clusters import built_neighbors, with_neighbors
 from charts_py.validation.checks import standbys, synced_objects, waivers
+from charts_py.validation.checks.dns_owners import Publishers
 
 if TYPE_CHECKING:
     from charts_py.charts.manifests import HelmCall
@@ -132,11 +134,15 @@ def build_tree(
         for finding in standbys.findings(environment.regions):
             findings_by_cluster[finding.cluster].append(finding)
 
+    publishers = Publishers(regions, {path: build.manifests for path, build in builds.items()})
+    for finding in publishers.findings():
+        findings_by_cluster[finding.cluster].append(_with_cause(finding, [builds[finding.cluster]]))
+
     by_name = {environment.name: environment for environment in environments}
     written = {}
     for region in regions:
         path = region.path
-        kept = with_kept_grants(by_name[region.environment], region, builds, committed)
+        kept = with_kept_grants(by_name[region.environment], region, builds, committed, publishers)
         written[path] = with_disabled_accounts(region, kept.built, committed.accounts.get(path, ()))
         findings_by_cluster[path] = without_revoking_patches(findings_by_cluster[path], region, kept.revoked)
     fleet = _BuiltFleet(environments=environments, regions=regions, builds=written)
@@ -158,8 +164,12 @@ def build_tree(
             layers=layers,
             committed=committed,
         )
-    fleet = replace(fleet, builds=written)
     objects = {path: build.manifests for path, build in written.items()}
+    gateways = IngressGateways(session.root, layers, objects)
+    for region in regions:
+        findings_by_cluster[region.path] += gateways.override_findings(region)
+    with_load_balancers = gateways.with_load_balancers(environments, committed.deployed)
+    fleet = replace(fleet, builds=written, environments=with_load_balancers)
     overrides.warnings.update(missing_access_warnings(session.root, layers, objects))
 
     argocd = _build_and_check_argocd(fleet, layers, committed, session)

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from charts_py.contract import names
+from charts_py.contract import exposure, names
 from charts_py.contract.finding import Finding, synth_warning
 from charts_py.contract.grouping import group_by
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.generated_files import access_grants
 from charts_py.generated_files.access_grants import Grant, Owner, State
 from charts_py.inputs.git import existing_commits, find_git_root
@@ -44,6 +44,11 @@ def _read_grants(source: Source) -> Iterator[CommittedGrant]:
     paths = sorted(filter(access_grants.owner_of, version.paths))
     files = group_by(version.generated_objects(paths), lambda file: access_grants.owner_of(file.path))
     owners = sorted(set(filter(None, map(access_grants.owner_of, paths))))
+    # Several charts can share a host, whose objects are in the directory of the first one.
+    by_name = group_by(
+        (file for group in files.values() for file in group),
+        lambda file: (_region_of(file), ObjectId.of(file.manifest).name),
+    )
     records = version.read([owner.record_path for owner in owners]) if owners else ()
 
     for owner, record in zip(owners, records, strict=True):
@@ -55,6 +60,9 @@ def _read_grants(source: Source) -> Iterator[CommittedGrant]:
         in_force = access_grants.grants_in(file.manifest for file in files.get(owner, ()))
         by_grant = group_by(files.get(owner, ()), lambda file: access_grants.grant_of(file.manifest))
         for grant in sorted(revoked | in_force):
+            own = list(by_grant.get(grant, ()))
+            claims = filter(None, (exposure.exposure_of(file.manifest) for file in own))
+            hosts = [(owner.region, exposure.host_name(claim.host)) for claim in claims]
             yield CommittedGrant(
                 source=source,
                 region=owner.region,
@@ -62,8 +70,13 @@ def _read_grants(source: Source) -> Iterator[CommittedGrant]:
                 is_declared=grant not in states,
                 owner=owner,
                 is_revoked=grant in revoked,
-                files=by_grant.get(grant, ()),
+                files=[*own, *(file for host in hosts for file in by_name.get(host, ()))],
             )
+
+
+def _region_of(file: StoredObject) -> str:
+    owner = access_grants.owner_of(file.path)
+    return owner.region if owner else ""
 
 
 def missing_access_warnings(

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from charts_py.contract import names
+from charts_py.contract.exposure import exposure_of
 from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
@@ -27,7 +28,9 @@ from charts_py.synth.committed import Committed
 from charts_py.synth.generated_version import StoredObject
 from charts_py.synth.grant_history import CommittedGrant
 from charts_py.synth.history import History, unforgotten
+from charts_py.validation.checks.dns_owners import Publishers
 from charts_py.validation.checks.patches import UNMATCHED
+from charts_py.validation.checks.rules.public_hosts import added_conflicts
 
 if TYPE_CHECKING:
     from charts_py.synth.builder import BuildResult
@@ -39,7 +42,11 @@ class WithGrants(NamedTuple):
 
 
 def with_kept_grants(
-    environment: Environment, region: Region, builds: Mapping[str, BuildResult], committed: Committed
+    environment: Environment,
+    region: Region,
+    builds: Mapping[str, BuildResult],
+    committed: Committed,
+    publishers: Publishers,
 ) -> WithGrants:
     """Add the kept grants, and the record of each chart that has or had grants, to a region's files.
 
@@ -49,7 +56,7 @@ def with_kept_grants(
     if not (region.runtime and region.synced_by_argocd):
         return WithGrants(built)
 
-    removed = list(_removed_grants(environment, region, builds, committed))
+    removed = list(_removed_grants(environment, region, builds, committed, publishers))
     files, objects = dict(built.files), dict(built.objects)
     for path, file in _kept_files(removed, built).items():
         files[path], objects[path] = file.content, (file.manifest,)
@@ -90,7 +97,11 @@ def _declaring_owners(region: Region, built: BuildResult) -> Iterator[Owner]:
 
 
 def _removed_grants(
-    environment: Environment, region: Region, builds: Mapping[str, BuildResult], committed: Committed
+    environment: Environment,
+    region: Region,
+    builds: Mapping[str, BuildResult],
+    committed: Committed,
+    publishers: Publishers,
 ) -> Iterator[CommittedGrant]:
     """Yield each earlier grant that the app no longer declares and that needs a record, in its new state."""
     entries = [
@@ -116,6 +127,7 @@ def _removed_grants(
                 or _is_deleted_by_patch(region, entry.key)
                 or not _can_sync(region, entry.key, namespaces)
                 or not _is_running(entry.owner.layer, environment, builds)
+                or _is_host_reassigned(region, entry, builds, publishers)
             )
             yield replace(entry, is_revoked=is_revoked)
 
@@ -146,12 +158,43 @@ def _is_running(layer: str, environment: Environment, builds: Mapping[str, Build
     )
 
 
+def _is_host_reassigned(
+    region: Region, entry: CommittedGrant, builds: Mapping[str, BuildResult], publishers: Publishers
+) -> bool:
+    """Return whether a kept claim would compete with the fleet's new owner of its host and path."""
+    if entry.key.kind != access_grants.CLAIM_KIND:
+        return False
+    kept = [file.manifest for file in entry.files]
+    own = builds[region.path].manifests
+    neighbors = [
+        each for other in region.neighbors if other.path in builds for each in builds[other.path].manifests
+    ]
+    # Another chart's call may still declare the Gateway, which then decides about the DNS record.
+    declared = set(map(ObjectId.of, own))
+    restored = [each for each in kept if ObjectId.of(each) not in declared]
+    if any(publishers.rivals(region.path, each) for each in restored):
+        return True
+    if not set(map(ObjectId.of, neighbors)).isdisjoint(map(ObjectId.of, restored)):
+        return True
+
+    # A namespace runs one release at a time, so its earlier paths do not compete with its current ones.
+    namespaces = {claim.namespace for claim in map(exposure_of, kept) if claim}
+    others = [
+        each
+        for each in (*own, *neighbors)
+        if not (claim := exposure_of(each)) or claim.namespace not in namespaces
+    ]
+    return bool(added_conflicts(others, restored))
+
+
 def _is_deleted_by_patch(region: Region, grant: Grant) -> bool:
     return any(is_deleted_by_patch(region, target) for target in grant.patch_targets)
 
 
 def _can_sync(region: Region, grant: Grant, namespaces: Collection[str]) -> bool:
     """Return False if the grant's service or controller is gone. Its objects would keep `core` unhealthy."""
+    if grant.kind == access_grants.CLAIM_KIND:
+        return region.service_mesh.enabled and region.dns is not None and region.dns.issuer is not None
     if grant.namespace not in namespaces:
         return False
     if grant.kind != access_grants.ACCOUNT_KIND:
@@ -174,7 +217,7 @@ def _kept_files(removed: Sequence[CommittedGrant], built: BuildResult) -> dict[s
     files = {}
     for committed in kept:
         for file in committed.files:
-            is_policy = committed.key.kind != access_grants.ACCOUNT_KIND
+            is_policy = committed.key.kind in access_grants.POLICY_KINDS
             if is_policy and ObjectId.of(file.manifest) in taken:
                 file = _renamed(file, committed.key.name)
             identity = ObjectId.of(file.manifest)

@@ -9,7 +9,7 @@ from charts_py.causes.attribution import PlacedObject
 from charts_py.charts.component import omitted_objects
 from charts_py.charts.manifests import Synthesized, initial_objects
 from charts_py.charts.region import RegionApp
-from charts_py.contract import labels, names
+from charts_py.contract import exposure, labels, names
 from charts_py.contract.accessors import text
 from charts_py.contract.argocd.objects import is_crd
 from charts_py.contract.deletion_protection import CRD, with_annotation
@@ -32,6 +32,7 @@ _PLATFORM_KINDS: Final = (
     *("AuthorizationPolicy", "NetworkPolicy"),
     *("Database", "DatabaseRole", "ExternalSecret", "Password", "Role", "RoleBinding"),
 )
+_EXPOSURE_KINDS: Final = ("Certificate", "Gateway", "NetworkPolicy", "VirtualService")
 _PLATFORM_NAMESPACES: Final = (names.NAMESPACE, names.MONITORING_NAMESPACE)
 
 
@@ -224,14 +225,16 @@ def _is_platform_side(region: Region, item: Synthesized) -> bool:
     An example is the NetworkPolicy of `allow_from`. The `core` Application syncs such an object, so that the
     chart's AppProject needs no access to those namespaces.
     """
-    return (
-        region.runtime
-        and region.separate_applications
-        and item.original is not None
-        and text(item.manifest, "kind") in _PLATFORM_KINDS
-        and text(item.manifest, "metadata", "namespace")
-        in (*_PLATFORM_NAMESPACES, region.monitoring.namespace)
-    )
+    if not (region.runtime and region.separate_applications) or item.original is None:
+        return False
+    identity = ObjectId.of(item.original)
+    if identity.kind in _EXPOSURE_KINDS and (
+        exposure.is_claim_part(identity) or exposure.is_host_part(identity)
+    ):
+        return True
+    return text(item.manifest, "kind") in _PLATFORM_KINDS and text(
+        item.manifest, "metadata", "namespace"
+    ) in (*_PLATFORM_NAMESPACES, region.monitoring.namespace)
 
 
 def _directory(path: str, *, in_core: bool) -> str:

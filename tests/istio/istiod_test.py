@@ -1,10 +1,15 @@
 """istioctl and istiod accept the manifests of every region, and reject deliberately broken ones."""
 
+import json
 import re
 
+import cdk8s
 import pytest
 
+from charts_py import Manifests, RegionApp, final_objects
 from charts_py.contract import names
+from charts_py.contract.accessors import walk_mappings
+from tests.fakes.exposed_fleet import HOST, default_deny, team_objects
 from tests.harness.kubectl import CommandError
 from tests.harness.processes import Supervisor
 from tests.istio.mesh import GATEWAY, containers_of, find, generated_objects, regions, start_mesh
@@ -49,6 +54,35 @@ def test_istiod_injects_sidecars_and_rejects_nothing_in_region(supervisor, path)
         for proxy in (f"{GATEWAY}.{names.ISTIO_NAMESPACE}", f"{names.API}.{names.NAMESPACE}"):
             assert re.search(r'delayed_?close_?timeout": *"60s"', mesh.proxy_configuration(proxy), re.I)
             assert re.search(r'stream_?idle_?timeout": *"90s"', mesh.proxy_configuration(proxy), re.I)
+
+
+@pytest.mark.long(seconds=30)
+def test_gateway_routes_each_path_of_an_exposed_host_to_its_team(supervisor):
+    app = RegionApp(PRODUCTION)
+    for team, path in (("blog", "/"), ("shop", "/shop"), ("wiki", "/wiki")):
+        objects = Manifests(cdk8s.Chart(app, team), "objects", [*team_objects(team), *default_deny(team)])
+        objects.object("Deployment").add_json_patch(cdk8s.JsonPatch.replace("/metadata/name", team))
+        route = app.core.mesh.expose(objects, host=HOST, path=path)
+    # The claim of /wiki is kept, and its release no longer has the route.
+    removed = route.virtual_service.name
+    objects = [each for each in final_objects(app) if each["metadata"]["name"] != removed]
+
+    mesh = start_mesh(supervisor, PRODUCTION)
+    pods = mesh.load(objects)
+    with mesh.simulated_proxies(pods.values()):
+        assert mesh.rejections() == []
+        configuration = json.loads(mesh.proxy_configuration(f"{GATEWAY}.{names.ISTIO_NAMESPACE}"))
+
+    hosts = [each for _, each in walk_mappings(configuration) if HOST in each.get("domains", ())]
+    (secure,) = (each for each in hosts if each["name"].endswith(":443"))
+    (redirect,) = (each for each in hosts if each is not secure)
+    assert "ALL" in redirect.values()
+    routes = [
+        (each["match"].get("path") or each["match"]["prefix"], each["route"]["cluster"])
+        for each in secure["routes"]
+    ]
+    shop, blog = (f"outbound|80||web.{team}.svc.cluster.local" for team in ("shop", "blog"))
+    assert routes == [("/shop", shop), ("/shop/", shop), ("/", blog)]
 
 
 @pytest.mark.long(seconds=20)

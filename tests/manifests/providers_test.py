@@ -146,11 +146,13 @@ def test_disk_settings_reach_the_storage_and_snapshot_classes(region_with, provi
 
 
 @pytest.mark.parametrize(
-    ("setting", "host", "service_type"),
-    [(None, None, None), ("withHost", None, "ClusterIP"), ("withHost", "api.example.com", None)],
+    ("has_gateways", "host", "service_type"),
+    [(False, None, "ClusterIP"), (True, None, None), (False, "api.example.com", None)],
 )
-def test_gateway_loses_its_load_balancer_only_on_request(region_with, setting, host, service_type):
-    region = region_with(serviceMesh={"enabled": True, "loadBalancer": setting}, api={"host": host})
+def test_gateway_has_a_load_balancer_only_if_it_serves_a_host(region_with, has_gateways, host, service_type):
+    region = replace(
+        region_with(serviceMesh={"enabled": True}, api={"host": host}), has_gateways=has_gateways
+    )
     assert values(region, "gateway").get("service", {}).get("type") == service_type
 
 

@@ -121,7 +121,7 @@ def run_upgrade(archive, directory, *commands):
         git(repository.root, "commit", "-m", "Synthesize with the earlier release")
     before = repository.generated_files()
     for file in (repository.root / "fleet").glob("*.yaml"):  # as the upgrade notes say
-        file.write_text(re.sub(r"(?m)^ *rightsInMesh: .*\n", "", file.read_text()))
+        file.write_text(re.sub(r"(?m)^ *rightsInMesh: .*\n|loadBalancer: withHost, ", "", file.read_text()))
     raises_version = bool(version_problems(read_sources(repository.root / "fleet")))
     for command in [("release", OLDEST_VERSION)] * raises_version + list(commands):
         result = repository.novacron(*command)

@@ -19,6 +19,7 @@ from charts_py.renderers.conftest import cache_directory, tools
 from charts_py.review.fleet.files import review_files
 from charts_py.review.rule_registry import Event, Rule, load_rule_modules, rules_for
 from tests.argocd_repository.manifests import ManifestRepository, application
+from tests.fakes.exposed_fleet import expose_service
 from tests.fakes.granted_fleet import forget_access, remove_access, roll_back_without_access
 from tests.fakes.manifest_changes import CASES, ROOT, lookup, reported_risks
 from tests.fakes.reviewed_change import manifest, ratings, workload
@@ -142,6 +143,7 @@ FLEET_EXAMPLES = {
     "setting-not-applied": change_the_storage_class_of_prometheus,
     "setting-not-applied.mesh": join_the_mesh,
     "route-shared": serve_the_host_of_another_team,
+    "service-exposed": lambda root: risks(expose_service(root).report()),
     "rollout-weakened": lambda root: risks(remove_the_soak(root)),
 }
 

@@ -34,7 +34,6 @@ _ONE_VALUE = "It has only one valid value."
 EXCEPTIONS = {
     "applications": _IN_ADVANCE,
     "network.dwcpBalancerClass": _IN_ADVANCE,
-    "serviceMesh.loadBalancer": _IN_ADVANCE,
     "serviceMesh.loadBalancerClass": _IN_ADVANCE,
     "store.fileSystem": f"{_IN_ADVANCE} Synth warns once a store without NovaCron's class receives VMs.",
     "argocd.layers.core.namespaces": "Validation rejects the objects in other namespaces.",

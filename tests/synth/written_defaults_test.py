@@ -133,7 +133,6 @@ DESCRIBED_DEFAULTS = {
     "Redis.configuration": {},
     "Redis.users": False,
     "Secrets.prefix": "novacron_lab_us-east-1_",
-    "ServiceMesh.loadBalancer": "always",
     "ServiceMesh.loadBalancerClass": "none",
     "SharedName.awsRegion": "us-east-1",
     "Store.scrub": {},

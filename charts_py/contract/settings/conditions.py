@@ -72,7 +72,7 @@ PLAIN_HTTP: Final = Condition(text="`serviceMesh.enabled` is `false`", fix="")
 API_HOST: Final = _is_set("api.host")
 
 PUBLISHED_NAMES: Final = Condition(
-    text="the region has `network.dwcpEndpoint`, `api.host` in a mesh, or the external-dns add-on",
+    text="the region has `network.dwcpEndpoint`, a mesh, or the external-dns add-on",
     fix="Add one of them",
 )
 ROUTE_53: Final = Condition(

@@ -104,12 +104,6 @@ class ServiceMesh:
         pattern=DNS_NAME,
         only_if=(conditions.MESH, conditions.API_HOST),
     )
-    load_balancer: Literal["always", "withHost"] | None = optional(
-        "When the ingress gateway of the Istio add-on gets a load balancer. With `withHost`, it has one only "
-        "while `api.host` is set, so choose `always` if your own apps use the gateway.",
-        "`always`",
-        implied="always",
-    )
     load_balancer_class: Literal["auto", "none"] | None = optional(
         "Like `network.dwcpBalancerClass`, for the ingress gateway of the Istio add-on.",
         "`none`",
@@ -476,9 +470,9 @@ class Dns:
         "none",
     )
     issuer: Issuer | None = optional(
-        "Publicly trusted cert-manager issuer for the certificate of the API's host names.",
+        "Publicly trusted cert-manager issuer for the API's host names and the hosts of `expose`.",
         "none: you provide the Secret named by `serviceMesh.gatewaySecret`",
-        only_if=(conditions.MESH, conditions.API_HOST),
+        only_if=(conditions.MESH,),
     )
 
 

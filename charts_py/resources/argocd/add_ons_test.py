@@ -223,10 +223,11 @@ AWS_LOAD_BALANCER = "service.beta.kubernetes.io/aws-load-balancer"
 PUBLIC = replace(REGION, api=Api(host="api.example.com"))
 
 
-def test_gateway_on_aws_is_internet_facing_only_if_the_api_has_a_public_host():
+def test_gateway_on_aws_is_internet_facing_only_if_it_serves_a_host():
     expected = {"annotations": {f"{AWS_LOAD_BALANCER}-scheme": "internet-facing"}}
     assert values(PUBLIC, "gateway")["service"] == expected
-    assert "service" not in values(REGION, "gateway")
+    assert values(replace(REGION, has_gateways=True), "gateway")["service"] == expected
+    assert values(REGION, "gateway")["service"] == {"type": "ClusterIP"}
     assert "service" not in values(replace(PUBLIC, provider="gcp"), "gateway")
 
 
@@ -241,6 +242,7 @@ def test_gateway_on_aws_is_internet_facing_only_if_the_api_has_a_public_host():
 def test_gateway_that_the_fleet_file_made_internal_stays_internal(user_values):
     region = replace(PUBLIC, add_ons=AddOns(istio=AddOnSettings(values={"gateway": user_values})))
     unexposed = {**values(REGION, "gateway"), "podAnnotations": gateway_metrics.pod_annotations()}
+    del unexposed["service"]
     gateway = values(region, "gateway")
     del gateway["env"], gateway["terminationGracePeriodSeconds"]  # these only delay the pod's shutdown
     assert gateway == {**unexposed, **user_values}

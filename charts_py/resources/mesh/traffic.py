@@ -9,7 +9,7 @@ has its own state.
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Any, Final
 
@@ -80,21 +80,8 @@ def _gateway(region: Region, name: str, hosts: Mapping[str, str]) -> Manifest:
     server responds with 404 to the hosts of another server, so a single server has all hosts. It belongs to
     the Gateway that external-dns ignores, if there is one.
     """
-    # The `./` prefix lets only routes in this namespace bind to the host.
-    https = {
-        "port": {"number": 443, "name": "https", "protocol": "HTTPS"},
-        "tls": {
-            "mode": "SIMPLE",
-            "credentialName": region.service_mesh.gateway_secret,
-            "minProtocolVersion": "TLSV1_2",
-        },
-        "hosts": [f"./{host}" for host in hosts.values()],
-    }
-    redirect = {
-        "port": {"number": 80, "name": "http", "protocol": "HTTP"},
-        "tls": {"httpsRedirect": True},
-        "hosts": [f"./{hosts[name]}"],
-    }
+    https = https_server(region.service_mesh.gateway_secret, hosts.values())
+    redirect = redirect_server(hosts[name])
     terminates_tls = name == names.API_SHARED or names.API_SHARED not in hosts
     return _object(
         "Gateway",
@@ -105,6 +92,23 @@ def _gateway(region: Region, name: str, hosts: Mapping[str, str]) -> Manifest:
         },
         annotations=dns.gateway_annotations(region, name),
     )
+
+
+def https_server(secret: str, hosts: Iterable[str]) -> dict[str, Any]:
+    # The `./` prefix lets only routes in the Gateway's namespace bind to the host.
+    return {
+        "port": {"number": 443, "name": "https", "protocol": "HTTPS"},
+        "tls": {"mode": "SIMPLE", "credentialName": secret, "minProtocolVersion": "TLSV1_2"},
+        "hosts": [f"./{host}" for host in hosts],
+    }
+
+
+def redirect_server(host: str) -> dict[str, Any]:
+    return {
+        "port": {"number": 80, "name": "http", "protocol": "HTTP"},
+        "tls": {"httpsRedirect": True},
+        "hosts": [f"./{host}"],
+    }
 
 
 def _balanced_policy(tcp: dict[str, Any], http: dict[str, Any], **ejection: str | int) -> dict[str, Any]:

@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from charts_py.contract import names
+from charts_py.contract.accessors import string_map
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import SharedName
@@ -60,6 +61,20 @@ def gateway_annotations(region: Region, gateway: str) -> dict[str, str] | None:
     if gateway == names.API_SHARED or region.backup.recovering:
         return IGNORE_ANNOTATIONS
     return None
+
+
+def is_ignored(manifest: Manifest) -> bool:
+    """Return whether external-dns skips an object."""
+    return _annotated_value(manifest, "controller") not in (None, "dns-controller")
+
+
+def has_routing_policy(manifest: Manifest) -> bool:
+    return bool(_annotated_value(manifest, "set-identifier"))
+
+
+def _annotated_value(manifest: Manifest, name: str) -> str | None:
+    annotations = string_map(manifest, "metadata", "annotations")
+    return next((annotations[key] for key in _annotation(name, "") if key in annotations), None)
 
 
 def service_annotations(region: Region) -> dict[str, str]:

@@ -288,6 +288,10 @@ def _spec(crd: Crd) -> Schema:
         schema["properties"]["consensus"]["properties"]["rightsInMesh"] = _boolean(
             "Not a setting. It lets a region roll back to the manifests of NovaCron 3.7, which contain it."
         )
+        schema["properties"]["serviceMesh"]["properties"]["loadBalancer"] = {
+            "type": "string",
+            "description": "Not a setting. It lets a region roll back to the manifests of NovaCron 3.7.",
+        }
     return schema
 
 

@@ -11,6 +11,7 @@ from charts_py.contract.access import certificates
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
+from charts_py.contract.settings.platform import Issuer
 from charts_py.resources import redis, volumes
 from charts_py.resources.api import api
 from charts_py.resources.certificates import ISSUER_GROUP
@@ -130,14 +131,17 @@ def _pull_secrets(region: Region) -> Iterator[ExternalObject]:
 
 def required_issuers(region: Region) -> Iterator[ExternalObject]:
     internal = region.security.issuer if region.security.certificates == "cert-manager" else None
-    has_gateway = region.api.host is not None and region.service_mesh.enabled
-    public = region.dns.issuer if region.dns is not None and has_gateway else None
-    for issuer, namespace, owner in (
-        (internal, names.NAMESPACE, "the administrator of the platform's CA"),
-        (public, names.ISTIO_NAMESPACE, "the administrator of your public certificates"),
-    ):
-        if issuer is not None:
-            issuer_namespace = namespace if issuer.kind == "Issuer" else ""
-            yield ExternalObject.create(
-                f"{issuer.kind}.{ISSUER_GROUP}", issuer.name, owner, namespace=issuer_namespace
-            )
+    public = region.dns.issuer if region.dns is not None and region.service_mesh.enabled else None
+    if internal is not None:
+        yield _issuer(internal, names.NAMESPACE, "the administrator of the platform's CA")
+    if public is not None:
+        issuer = _issuer(public, names.ISTIO_NAMESPACE, "the administrator of your public certificates")
+        # Without `api.host`, only the app's calls of `expose` refer to it.
+        yield replace(issuer, needed=region.api.host is not None)
+
+
+def _issuer(issuer: Issuer, namespace: str, owner: str) -> ExternalObject:
+    issuer_namespace = namespace if issuer.kind == "Issuer" else ""
+    return ExternalObject.create(
+        f"{issuer.kind}.{ISSUER_GROUP}", issuer.name, owner, namespace=issuer_namespace
+    )

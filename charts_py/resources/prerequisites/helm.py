@@ -13,6 +13,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.version_order import version_numbers
 from charts_py.resources import workload_identity
 from charts_py.resources.api import api
+from charts_py.resources.mesh import ingress
 from charts_py.resources.monitoring import gateway_metrics
 from charts_py.resources.network.load_balancers import load_balancer_class
 from charts_py.resources.nodes.spot import excluding_nodes
@@ -117,14 +118,14 @@ def istiod(region: Region) -> Values:
 def gateway(region: Region) -> Values:
     """Return the values of the gateway chart, which derives the pods' `istio` label from `name`."""
     public = region.cloud.load_balancer_scope_annotations.get("public")
-    exposed = public and region.api.host is not None and not _sets_load_balancer_scheme(region)
-    values = {**platform(region), "name": f"istio-{region.service_mesh.gateway}"}
-    if exposed:
-        values["service"] = {"annotations": public}
-    if region.api.host is None and region.service_mesh.load_balancer == "withHost":
+    has_hosts = region.has_gateways or region.api.host is not None
+    values = {**platform(region), "name": ingress.gateway_name(region)}
+    if not has_hosts:
         values["service"] = {"type": "ClusterIP"}
+    elif public and not _sets_load_balancer_scheme(region):
+        values["service"] = {"annotations": public}
     class_name = load_balancer_class(region, region.service_mesh.load_balancer_class)
-    service = {**mapping(values, "service"), **mapping(_user_gateway_values(region), "service")}
+    service = {**mapping(values, "service"), **mapping(ingress.chart_values(region), "service")}
     if class_name and service.get("type", "LoadBalancer") == "LoadBalancer":
         values.setdefault("service", {})["loadBalancerClass"] = class_name
     if gateway_metrics.is_scraped(region):
@@ -133,7 +134,7 @@ def gateway(region: Region) -> Values:
         # Self-heal ignores the order of the charts, and a gateway pod that precedes istiod never gets an
         # image. A change of the values follows that order, and replaces such pods.
         values.setdefault("podAnnotations", {})[labels.RECOVERING] = "true"
-    if region.api.host is not None:
+    if has_hosts:
         values.update(_gateway_shutdown(region))
     return values
 
@@ -150,17 +151,13 @@ def _gateway_shutdown(region: Region) -> Values:
     }
 
 
-def _user_gateway_values(region: Region) -> Values:
-    return dict(mapping(region.add_ons.istio.values, "gateway")) if region.add_ons else {}
-
-
 def _sets_load_balancer_scheme(region: Region) -> bool:
     """Return whether the fleet file already decides who can reach the gateway.
 
     NovaCron's annotation would take precedence over the older `-internal` annotation and over the chart's
     top-level `annotations`, and so would expose a gateway that was made internal on purpose.
     """
-    values = _user_gateway_values(region)
+    values = ingress.chart_values(region)
     keys = (*mapping(values, "annotations"), *mapping(values, "service", "annotations"))
     suffixes = ("/aws-load-balancer-internal", "/aws-load-balancer-scheme")
     return any(str(key).endswith(suffixes) for key in keys)

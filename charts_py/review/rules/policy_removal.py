@@ -22,6 +22,7 @@ from charts_py.review.connections.other_policies import unless_isolated_otherwis
 from charts_py.review.model import NETWORK_POLICY, ObjectReview
 from charts_py.review.pod_index import PodIndex, deleted_pods, remaining_pods
 from charts_py.review.rule_registry import on_prune
+from charts_py.review.rules.claims import ends_with_route
 from charts_py.review.rules.network import AUTHORIZATION_POLICY, directions
 
 _MEMBERS: Final = ObjectId(group="apps", kind="StatefulSet", namespace=names.NAMESPACE, name=names.CONSENSUS)
@@ -73,7 +74,9 @@ def policy_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Fin
                     risk = _unless_isolated_by_operator(risk, removed, cluster)
                 risk = unless_isolated_otherwise(risk, removed.namespace, cluster)
             yield risk
-        elif not all(_peers_are_deleted(rule, removed, cluster) for rule in lost):
+        elif not ends_with_route(review, cluster) and not all(
+            _peers_are_deleted(rule, removed, cluster) for rule in lost
+        ):
             consequence = "the traffic that only this policy allowed is denied"
             yield Finding(RiskRule.TRAFFIC_DENIED, consequence, "make sure that no running client needs it")
 

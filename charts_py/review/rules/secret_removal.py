@@ -15,6 +15,7 @@ from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import CRD, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.rule_registry import on_prune
+from charts_py.review.rules.claims import ends_with_route
 
 _SECRET_KINDS: Final = ("Secret", "ExternalSecret.external-secrets.io")
 _PROVIDER_KINDS: Final = (
@@ -54,7 +55,8 @@ _NO_DEPENDENTS: Final = Finding(
 @on_prune
 def renewal_ends(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if review.is_a("Certificate.cert-manager.io"):
-        yield _RENEWAL
+        if not ends_with_route(review, cluster):
+            yield _RENEWAL
     elif review.is_a(*_PROVIDER_KINDS):
         yield _NO_DEPENDENTS if _loses_its_dependents(review.object, cluster) else _RENEWAL
 

@@ -16,7 +16,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD
 from charts_py.resources.argocd import rollout
 from charts_py.resources.prerequisites.externals import externals
-from charts_py.validation.checks import patches, standbys, synced_objects, waivers
+from charts_py.validation.checks import dns_owners, gateway_ports, patches, standbys, synced_objects, waivers
 from charts_py.validation.checks.argocd_view import ArgoView, Files, index_directories
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.memo import Memo
@@ -40,6 +40,7 @@ from charts_py.validation.checks.rules import (
     network,
     nodes,
     pod_security,
+    public_hosts,
     rbac,
     references,
     rollouts,
@@ -89,7 +90,7 @@ RULES: Final = (
     *references.RULES,
     *_rules_in(rollouts, consensus, nodes, health, pod_security, credentials, images),
     *_rules_in(blocked_traffic, lifetimes, sizing, routes, backup_intervals, backup_volumes),
-    *_rules_in(consensus_clients, sidecar_routes),
+    *_rules_in(consensus_clients, sidecar_routes, public_hosts),
     # This rule must run last, because the other rules record which external objects are referenced.
     external_unused,
 )
@@ -154,6 +155,8 @@ _RULES_OF_OTHER_STEPS: Final = (
     *patches.RULES,
     *synced_objects.RULES,
     standbys.RULE,
+    dns_owners.RULE,
+    gateway_ports.RULE,
     *waivers.RULES,
 )
 
@@ -249,6 +252,7 @@ def run_region(
             memo,
             synced_by_argocd=region.synced_by_argocd,
         ),
+        *gateway_ports.findings(region, objects),
         *patches.patch_findings(region.path, region.patches, targets),
     ]
 

@@ -86,6 +86,13 @@ rollout-reference-missing:
     - Rollout.argoproj.io shop/web
     - spec: {strategy: {canary: {trafficRouting: {istio: {virtualService: {name: web, routes: [gone]}}}}}}
 rollout-route-missing: [*rollout, [VirtualService.networking.istio.io shop/web, {}]]
+gateway-host-repeated:
+  - - Gateway.networking.istio.io shop/web
+    - &https {spec: {servers: [{port: {number: 443, protocol: HTTPS}, hosts: [a.example.com]}]}}
+  - [Gateway.networking.istio.io blog/web, *https]
+host-taken:
+  - [Gateway.networking.istio.io novacron/novacron-api, *https]
+  - [Gateway.networking.istio.io shop/web, *https]
 route-backend-missing:
   - [IngressRoute.traefik.io shop/web, {spec: {routes: [{services: [{name: gone}]}]}}]
 route-listener-missing:

@@ -789,18 +789,15 @@ spec:
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     description: Name of the TLS Secret for `api.host`, in the ingress gateway's namespace.
                     default: novacron-api-public-tls
-                  loadBalancer:
-                    type: string
-                    enum:
-                    - always
-                    - withHost
-                    description: When the ingress gateway of the Istio add-on gets a load balancer. With `withHost`, it has one only while `api.host` is set, so choose `always` if your own apps use the gateway.
                   loadBalancerClass:
                     type: string
                     enum:
                     - auto
                     - none
                     description: Like `network.dwcpBalancerClass`, for the ingress gateway of the Istio add-on.
+                  loadBalancer:
+                    type: string
+                    description: Not a setting. It lets a region roll back to the manifests of NovaCron 3.7.
                 default:
                   enabled: false
                   gateway: ingressgateway

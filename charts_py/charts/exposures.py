@@ -1,0 +1,168 @@
+"""The constructs of `Mesh.expose`, which follow the app's state at synthesis whatever the order of calls."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Final
+
+import cdk8s
+import constructs
+import jsii
+
+from charts_py.charts.manifests import (
+    Manifests,
+    MissingObjectError,
+    RenderError,
+    current_synthesis,
+    preview,
+    replace_manifests,
+)
+from charts_py.contract.exposure import Exposure
+from charts_py.contract.manifest import Manifest
+from charts_py.contract.region import Region
+from charts_py.contract.settings.platform import Issuer
+from charts_py.resources.mesh import exposure_policies, exposures
+from charts_py.resources.mesh.exposures import Backend, BackendError
+
+_ATTRIBUTE: Final = "_novacron_exposures"
+
+
+class Route(Manifests):
+    """The route from the ingress gateway to a Service. `expose` returns it."""
+
+    url: str
+    """The public URL, such as `https://shop.example.com/api`."""
+
+    _exposure: Exposure
+    _service: cdk8s.ApiObject
+    _port: int | str | None
+    _ingress: bool | None
+
+    @property
+    def virtual_service(self) -> cdk8s.ApiObject:
+        """The VirtualService in the Service's namespace. Patch `/spec/http/0` to set timeouts or headers."""
+        return self.object("VirtualService", self._exposure.route.name)
+
+    def _backend(self) -> Backend:
+        """Read the Service as it is now. Raises BackendError, or RenderError if it is incomplete."""
+        return exposures.backend_of(preview(self._service, "Service")[0].manifest, self._port)
+
+    def _set_objects(self, backend: Backend, policies: list[Manifest]) -> None:
+        routes = [exposures.route(self._exposure, backend), exposures.claim(self._exposure)]
+        replace_manifests(self, [*routes, *policies])
+
+
+def expose(
+    region: Region,
+    construct: constructs.IConstruct,
+    *,
+    host: str,
+    path: str,
+    port: int | str | None,
+    publish: bool,
+    ingress: bool | None,
+) -> Route:
+    issuer = _public_issuer(region, host)
+    service = _service_of(construct)
+    namespace = service.metadata.namespace or service.chart.namespace
+    if not namespace:
+        raise ValueError(f"{service.node.path} has no namespace. Set one on the Service or on its chart")
+    exposure = Exposure(namespace=namespace, host=host, path=path)
+
+    root = service.node.root
+    if _ATTRIBUTE not in vars(root):
+        vars(root)[_ATTRIBUTE] = {}
+    apps: dict[str, _RegionExposures] = vars(root)[_ATTRIBUTE]
+    if region.path not in apps:
+        apps[region.path] = _RegionExposures(root, region)
+    app = apps[region.path]
+    if other := app.routes.get(exposure):
+        raise ValueError(f"{exposure} already leads to {other._service.node.path}. Use another host or path")
+
+    backend = None
+    # A Service that cannot be rendered yet, such as one without ports, is not an error.
+    with contextlib.suppress(RenderError):
+        backend = exposures.backend_of(preview(service, "Service")[0].manifest, port)
+
+    route = app.routes[exposure] = Route(service.chart, exposure.route.name, [])
+    route.url, route._exposure = str(exposure), exposure
+    route._service, route._port, route._ingress = service, port, ingress
+    if backend is not None:
+        route._set_objects(backend, [])  # The caller may want to patch the route at once.
+    app.add_host(service.chart, issuer, host, publish=publish)
+    return route
+
+
+def _service_of(construct: constructs.IConstruct) -> cdk8s.ApiObject:
+    objects = map(cdk8s.ApiObject.of, filter(cdk8s.ApiObject.is_api_object, construct.node.find_all()))
+    services = [each for each in objects if (each.api_version, each.kind) == ("v1", "Service")]
+    if not services:
+        raise ValueError(f"{construct.node.path} has no Service. Pass the Service of your pods")
+    if len(services) > 1:
+        listed = ", ".join(each.name for each in services)
+        raise ValueError(f"{construct.node.path} has several Services: {listed}. Pass one of its api_objects")
+    return services[0]
+
+
+def _public_issuer(region: Region, host: str) -> Issuer:
+    if not region.runtime:
+        reason = "the fleet file sets `runtime: false`, so write the Gateway and its VirtualService yourself"
+    elif not region.service_mesh.enabled:
+        reason = "the Istio gateway serves it, so set `serviceMesh.enabled` to true in the fleet file"
+    elif region.dns is None:
+        reason = "external-dns and cert-manager need `dns.provider` and `dns.issuer` in the fleet file"
+    elif region.dns.issuer is None:
+        reason = "cert-manager issues its certificate, so set `dns.issuer` in the fleet file"
+    else:
+        return region.dns.issuer
+    raise MissingObjectError(f"cannot expose {host} in {region.path}: {reason}")
+
+
+@jsii.implements(constructs.IValidation)
+class _RegionExposures:
+    """The exposures of one region. A validation is cdk8s's only hook that runs before every synthesis."""
+
+    def __init__(self, root: constructs.IConstruct, region: Region) -> None:
+        self.routes: dict[Exposure, Route] = {}
+        self._hosts: dict[str, Manifests] = {}
+        self._published: set[str] = set()
+        self._root, self._region = root, region
+        self._updated_for: object | None = None
+        root.node.add_validation(self)
+
+    def add_host(self, chart: cdk8s.Chart, issuer: Issuer, host: str, *, publish: bool) -> None:
+        """Put a host's objects into the first chart that uses it. Envoy accepts one TLS server per host."""
+        if host not in self._hosts:
+            self._hosts[host] = Manifests(chart, f"host {host}", [])
+        if publish:
+            self._published.add(host)
+        objects = exposures.host_manifests(self._region, issuer, host, publish=host in self._published)
+        replace_manifests(self._hosts[host], objects)
+
+    def validate(self) -> list[str]:
+        # cdk8s validates the whole app again for each chart.
+        synthesis = current_synthesis()
+        if synthesis is not None and synthesis is self._updated_for:
+            return []
+        self._updated_for = synthesis
+
+        problems = []
+        # cdk8s reports a RenderError when it synthesizes the object that causes it.
+        with contextlib.suppress(RenderError):
+            objects = self._other_objects()
+            for exposure, route in self.routes.items():
+                try:
+                    backend = route._backend()
+                except BackendError as error:
+                    problems.append(f"[{route.node.path}] {error}")
+                    continue
+                policies = exposure_policies.manifests(
+                    self._region, exposure, backend, objects, ingress=route._ingress
+                )
+                route._set_objects(backend, policies)
+        return problems
+
+    def _other_objects(self) -> list[Manifest]:
+        own_paths = {route.node.path for route in self.routes.values()}
+        rows = [row for kind in exposure_policies.KINDS for row in preview(self._root, kind)]
+        return [row.manifest for row in rows if row.path.rpartition("/")[0] not in own_paths]

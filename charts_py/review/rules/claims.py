@@ -1,0 +1,88 @@
+"""The risk of `Mesh.expose`, which one object reports for all others. See `contract/exposure.py`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from charts_py.contract.exposure import (
+    WHOLE_HOST,
+    Exposure,
+    exposed_host,
+    exposure_of,
+    host_name,
+    is_claim_part,
+    is_host_part,
+    is_route_part,
+    route_name,
+)
+from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.risks import RiskRule
+from charts_py.review.cluster_change import ClusterChange
+from charts_py.review.model import ObjectReview
+from charts_py.review.rule_registry import on_apply
+from charts_py.review.rules.exposure import AUTHENTICATE_ADVICE, is_expected
+from charts_py.validation.checks.route_backends import VIRTUAL_SERVICE, backends
+
+
+@on_apply
+def service_published(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
+    """The route reports the risk, because a kept claim lets a route expose a Service on its own."""
+    if not review.is_a(VIRTUAL_SERVICE):
+        return
+    if is_route_part(review.object):
+        exposure = cluster.index(_exposures_by_route).get(review.object)
+        services = _new_services(review)
+    elif (exposure := exposure_of(review.new)) and exposure != exposure_of(review.old):
+        if any(
+            each.object == exposure.route and _new_services(each) for each in cluster.changed(VIRTUAL_SERVICE)
+        ):
+            return
+        services = _services(cluster.get(exposure.route))
+    else:
+        return
+    if exposure is None or not services:
+        return
+
+    consequence = f"{exposure} exposes {', '.join(sorted(services))} to clients outside the cluster"
+    for other in cluster.index(_exposures_by_route).values():
+        is_divided = (other.host, other.path) == (exposure.host, WHOLE_HOST)
+        if is_divided and other.namespace != exposure.namespace:
+            consequence += f", and takes that path from the namespace {other.namespace}"
+    severity = Severity.WARNING if is_expected(review) else Severity.DANGER
+    yield Finding(RiskRule.SERVICE_EXPOSED, consequence, AUTHENTICATE_ADVICE, severity=severity)
+
+
+def _exposures_by_route(cluster: ClusterChange) -> dict[ObjectId, Exposure]:
+    return {each.route: each for each in map(exposure_of, cluster.remaining(VIRTUAL_SERVICE)) if each}
+
+
+def _new_services(review: ObjectReview) -> set[str]:
+    return _services(review.new) - _services(review.old)
+
+
+def _services(route: Manifest | None) -> set[str]:
+    if route is None:
+        return set()
+    return {f"port {each.port} of {each.service}" for _, each in backends(ObjectId.of(route), route)}
+
+
+def is_claim_or_host(manifest: Manifest | None) -> bool:
+    """Return whether an object is the platform's half of an exposure, which serves nothing on its own."""
+    return exposure_of(manifest) is not None or exposed_host(manifest) is not None
+
+
+def ends_with_route(review: ObjectReview, cluster: ClusterChange) -> bool:
+    """Return whether a deleted object only supports a route that no longer exists."""
+    if is_claim_part(review.object) or (is_route_part(review.object) and not review.is_a(VIRTUAL_SERVICE)):
+        return route_name(review.object) not in cluster.index(_remaining_route_names)
+    if not is_host_part(review.object):
+        return False
+    # Each claim of a host reports its own route.
+    claims = cluster.index(_exposures_by_route).values()
+    return all(host_name(each.host) != review.object.name for each in claims)
+
+
+def _remaining_route_names(cluster: ClusterChange) -> set[str]:
+    identities = map(ObjectId.of, cluster.remaining(VIRTUAL_SERVICE))
+    return {identity.name for identity in identities if is_route_part(identity)}

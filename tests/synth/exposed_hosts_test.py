@@ -1,0 +1,202 @@
+"""The life of a host of `expose` in a fleet repository: its owners, its load balancer and its diffs."""
+
+import pytest
+import yaml
+
+from tests.fakes.exposed_fleet import EXPOSE, HOST, ExposedFleet, expose_service, gateway, virtual_service
+from tests.in_process_cli import novacron
+
+pytestmark = pytest.mark.slow
+
+PUBLIC = {
+    "annotations": {"service.beta.kubernetes.io/aws-load-balancer-scheme": "internet-facing"},
+    "loadBalancerClass": "service.k8s.aws/nlb",
+}
+PRIVATE = {"type": "ClusterIP"}
+EXPOSED = ("danger", "service-exposed")
+API_PATH = f'app.core.mesh.expose(web, host="{HOST}", path="/api")'
+IN_REGION = f'app.core.mesh.expose(web, host="{HOST}", publish=region.name == "{{}}")'
+HAND_WRITTEN = (gateway("shop/public", HOST), virtual_service("shop/public", HOST, "public"))
+
+
+def gateway_service(fleet):
+    applications = yaml.safe_load_all(
+        (fleet.root / "argocd/applicationsets/add-ons/lab/one.yaml").read_text()
+    )
+    (source,) = (
+        each["spec"]["source"] for each in applications if each["spec"]["source"]["chart"] == "gateway"
+    )
+    return source["helm"]["valuesObject"]["service"]
+
+
+def kinds(fleet, directory):
+    files = fleet.root.glob(f"generated/lab/{directory}/*.yaml")
+    return sorted(file.name.partition(".")[0].partition("_")[0] for file in files)
+
+
+def synth_error(fleet):
+    result = novacron(fleet, "synth")
+    assert result.returncode != 0
+    return " ".join((result.stdout + result.stderr).split())
+
+
+def with_two_regions(fleet):
+    with fleet.editing() as settings:
+        settings["regions"].append({"name": "two"})
+
+
+def test_first_host_gets_the_load_balancer_and_one_risk_and_the_team_gains_no_namespace(tmp_path):
+    fleet = expose_service(tmp_path)
+
+    assert kinds(fleet, "one/core/app/shop") == ["Certificate", "Gateway", "VirtualService"]
+    (project,) = tmp_path.glob("argocd/applicationsets/app/lab/shop/AppProject*")
+    assert [each["namespace"] for each in fleet.read(project)["spec"]["destinations"]] == ["shop"]
+    assert gateway_service(fleet) == PUBLIC
+    assert fleet.risks() == [EXPOSED]
+    assert f"https://{HOST}/ exposes port 80 of Service shop/web" in str(fleet.report())
+
+
+def test_removed_call_ends_the_route_at_once_and_keeps_the_host_until_the_cleanup(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
+    grants = fleet.grants()
+
+    fleet.set_teams(shop="")
+    fleet.commit()
+    assert "VirtualService" not in kinds(fleet, "one/app/shop")
+    assert (fleet.grants(), gateway_service(fleet)) == (grants, PUBLIC)
+    assert fleet.risks() == [("warning", "access-kept"), ("warning", "route-removed")]
+
+    fleet.commit("--forget-removed")
+    assert (fleet.grants(), gateway_service(fleet)) == ({}, PRIVATE)
+    # The other risks are those of the AppProjects, which no longer allow the kinds.
+    assert [each for each in fleet.risks() if each[1] != "record-dropped"] == [("warning", "access-revoked")]
+
+    fleet.override("app/shop", "HEAD~2")
+    fleet.commit()
+    assert ("warning", "access-missing") in fleet.risks()
+
+
+def test_route_that_returns_to_a_kept_claim_is_reported_as_an_exposure(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
+    for call in ("", EXPOSE):
+        fleet.set_teams(shop=call)
+        fleet.commit()
+
+    assert fleet.risks() == [EXPOSED]
+
+
+def test_patch_revokes_a_kept_claim_with_its_host(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
+    fleet.set_teams(shop="")
+    fleet.commit()
+    record = (tmp_path / "generated/lab/one/core/app/shop/grants.txt").read_text()
+
+    fleet.revoke(record.split()[-1])
+    fleet.commit()
+
+    assert (fleet.grants(), gateway_service(fleet)) == ({}, PRIVATE)
+
+
+def test_shared_host_outlives_the_chart_that_had_its_gateway(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE, blog="")
+    fleet.set_teams(shop=EXPOSE, blog=API_PATH)
+    fleet.commit()
+    assert fleet.risks() == [EXPOSED]
+    assert "takes that path from the namespace shop" in str(fleet.report())
+
+    fleet.set_teams(blog="")
+    fleet.commit()
+
+    assert kinds(fleet, "one/core/app/shop") == []
+    assert kinds(fleet, "one/core/app/blog") == ["Certificate", "Gateway", "VirtualService"]
+
+
+def test_host_that_changes_its_owner_revokes_the_kept_claim_and_is_reported(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE, blog="")
+
+    fleet.set_teams(shop="", blog=EXPOSE)
+    fleet.commit()
+
+    assert fleet.grants() == {}
+    assert fleet.risks() == [EXPOSED, ("warning", "access-revoked"), ("warning", "route-removed")]
+
+
+def test_team_keeps_its_earlier_path_inside_its_new_one(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=API_PATH.replace("/api", "/api/v1"))
+
+    fleet.set_teams(shop=API_PATH)
+    fleet.commit()
+
+    assert kinds(fleet, "one/core/app/shop") == ["Certificate", "Gateway", "VirtualService", "VirtualService"]
+
+
+def test_only_one_region_may_publish_a_host_and_a_kept_gateway_yields_to_it(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
+    with_two_regions(fleet)
+    error = synth_error(fleet)
+    assert f"lab/one, lab/two all publish {HOST}" in error
+    assert "fleet/app/main.py:" in error
+    assert "host-published-twice" in error
+
+    fleet.set_teams(shop=IN_REGION.format("one"))
+    fleet.commit()
+    assert kinds(fleet, "two/core/app/shop") == ["Certificate", "Gateway", "VirtualService"]
+
+    fleet.set_teams(shop=f'region.name == "two" and {EXPOSE}')
+    fleet.commit()
+    assert fleet.grants("one") == {}
+
+
+def test_two_environments_cannot_publish_one_host(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
+    settings = (tmp_path / "fleet/lab.yaml").read_text()
+
+    fleet.write("fleet/live.yaml", settings.replace(": lab", ": live").replace("name: one", "name: two"))
+
+    assert f"lab/one, live/two all publish {HOST}" in synth_error(fleet)
+
+
+def test_hand_written_gateway_has_a_load_balancer_while_git_or_an_override_has_it(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop="")
+    assert gateway_service(fleet) == PRIVATE
+
+    fleet.set_teams(*HAND_WRITTEN, shop="")
+    fleet.commit()
+    assert gateway_service(fleet) == PUBLIC
+
+    fleet.set_teams(shop="", blog="")
+    fleet.override("app/shop", "HEAD")
+    fleet.commit()
+    assert gateway_service(fleet) == PUBLIC
+
+    fleet.set_teams(shop="", blog=EXPOSE)
+    assert f"at the commit of an override, it serves {HOST}" in synth_error(fleet)
+
+
+def set_service(fleet, service):
+    with fleet.editing() as settings:
+        settings["defaults"]["addOns"] = {"istio": {"values": {"gateway": {"service": service}}}}
+
+
+def test_load_balancer_that_ends_without_a_removed_gateway_is_a_danger(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop="")
+    set_service(fleet, {"type": "LoadBalancer"})
+    fleet.commit()
+    assert EXPOSED in fleet.risks()
+
+    set_service(fleet, {})
+    fleet.commit()
+    assert fleet.risks() == [("danger", "load-balancer-replaced")]
+
+
+def test_load_balancer_is_its_own_risk_if_it_also_exposes_an_older_gateway(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop="")
+    fleet.set_teams(*HAND_WRITTEN, shop="", blog="")
+    set_service(fleet, PRIVATE)
+    fleet.commit()
+
+    fleet.set_teams(*HAND_WRITTEN, shop="", blog=EXPOSE.replace("shop.", "blog."))
+    set_service(fleet, {})
+    fleet.commit()
+
+    assert fleet.risks() == [EXPOSED, EXPOSED]
