@@ -7,7 +7,7 @@ The classes are frozen, so use `dataclasses.replace` to derive one region from a
 from __future__ import annotations
 
 from charts_py.contract.processes.backup_drill import BackupDrill
-from charts_py.contract.settings.add_ons import AddOns, AddOnSettings
+from charts_py.contract.settings.add_ons import AddOns, AddOnSettings, ChartAddOn
 from charts_py.contract.settings.additions import PodAdditions, Pods
 from charts_py.contract.settings.backup_schedules import (
     BackupSchedules,
@@ -88,6 +88,7 @@ __all__ = [
     "BackupIdentity",
     "BackupSchedules",
     "Bucket",
+    "ChartAddOn",
     "ChartChecks",
     "Checks",
     "ClusterRegion",

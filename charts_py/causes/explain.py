@@ -15,7 +15,7 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.program.wording import align_columns
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP_VALUES
-from charts_py.contract.schema.setting import setting_info, setting_key, to_plain_data
+from charts_py.contract.schema.setting import OTHER_KEYS, setting_info, setting_key, to_plain_data
 from charts_py.contract.settings.add_ons import AddOnSettings
 from charts_py.fleet.check import FleetSource, check_settings
 from charts_py.fleet.merge import merged_settings
@@ -35,6 +35,7 @@ _DERIVED_FIELDS = frozenset(
         "neighbors",
         "listed_add_ons",
         "has_gateways",
+        "add_on_objects",
         "synced_by_argocd",
         "separate_applications",
         "manifest_directories",
@@ -234,11 +235,10 @@ def _settings_tree(
 ) -> dict[str, Any]:
     tree = {}
     for declared in dataclasses.fields(settings):
-        key = setting_key(declared)
-        child_candidates = [(*candidate, key) for candidate in candidates]
-        tree[key] = _setting_node(
-            file, declared, getattr(settings, declared.name), (*display_path, key), child_candidates
-        )
+        declared_key, value = setting_key(declared), getattr(settings, declared.name)
+        for key, entry in value.items() if declared_key == OTHER_KEYS else [(declared_key, value)]:
+            child_candidates = [(*candidate, key) for candidate in candidates]
+            tree[key] = _setting_node(file, declared, entry, (*display_path, key), child_candidates)
     return tree
 
 

@@ -371,6 +371,11 @@ class Sources:
             for fleet in fleets:
                 causes += [fleet.cause(edit) for edit in fleet.edits if _configures_argocd(edit, segments)]
 
+        # A replay renders no chart, so it lacks the kinds and the order that follow from the user's add-ons.
+        if "add-ons" in segments and not causes and not self._upgraded:
+            for fleet in fleets:
+                causes += [fleet.cause(edit) for edit in fleet.edits if "addOns" in edit.path]
+
         for entry in self.override_entries:
             is_in_environment = entry.file.environment in segments or not segments & environments
             if is_in_environment and segments.issuperset(entry.file.layer.split("/")):

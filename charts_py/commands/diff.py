@@ -112,9 +112,9 @@ def _run(arguments: argparse.Namespace) -> int:
         )
     else:
         from charts_py.commands.fleet_diff import build_report
-        from charts_py.fleet import kustomize
+        from charts_py.fleet import rendering
 
-        with kustomize.untrusted(fetch=arguments.fetch):
+        with rendering.untrusted(fetch=arguments.fetch):
             report = build_report(
                 arguments.root,
                 arguments.base,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from typing import Final, NamedTuple
@@ -52,6 +53,13 @@ class _Use(NamedTuple):
     def region_path(self) -> KeyPath:
         return ("regions", self.region.position, *self.setting)
 
+    @property
+    def chart(self) -> str:
+        """The chart of a user's add-on, or "" for any other version."""
+        add_ons = self.region.add_ons
+        settings = add_ons.charts.get(self.setting[1]) if add_ons and self.setting[0] == "addOns" else None
+        return settings.chart if settings else ""
+
 
 def pinned_versions(file: FleetSource) -> list[Edit]:
     """Return the edits that write each default version into the file."""
@@ -68,7 +76,9 @@ def promoted_versions(source: FleetSource, target: FleetSource, options: Collect
         if values in ([], [use.running]):
             continue
 
-        if len(values) > 1:
+        if other_charts := {offer.chart for offer in offered} - {use.chart}:
+            obstacle = f"it uses the chart {min(other_charts)}, so edit the add-on yourself"
+        elif len(values) > 1:
             obstacle = "finish the rollout there first"
         else:
             obstacle = _obstacle(target, use, offered[0].running, options)
@@ -128,17 +138,20 @@ def _uses(file: FleetSource) -> Iterator[tuple[KeyPath, _Use]]:
     for region in file.environment.regions:
         uses += [_Use(region, setting, running) for setting, running in versions_in_use(region).items()]
 
-    for path, sharing in group_by(uses, lambda use: _path_of(file, use)).items():
+    counts = Counter(use.setting for use in uses)
+    everywhere = {setting for setting, count in counts.items() if count == len(file.environment.regions)}
+
+    for path, sharing in group_by(uses, lambda use: _path_of(file, use, everywhere)).items():
         if len({use.running for use in sharing}) == 1:
             yield path, sharing[0]
         else:  # These regions pull from different mirrors.
             yield from ((use.region_path, use) for use in sharing)
 
 
-def _path_of(file: FleetSource, use: _Use) -> KeyPath:
+def _path_of(file: FleetSource, use: _Use, everywhere: Collection[Setting]) -> KeyPath:
     """Prefer `defaults`, unless a key there would enable the component in other regions."""
-    # Without the runtime, a region installs exactly the add-ons that it lists.
-    enabling_key = use.setting[:1] if use.region.runtime else use.setting[:-1]
+    # A listed add-on is installed, so `defaults` may only gain an add-on that every region already has.
+    enabling_key = use.setting[:1] if use.setting in everywhere else use.setting[:-1]
     if file.root.find(use.region_path) or not _is_set(file, ("defaults", *enabling_key)):
         return use.region_path
     return ("defaults", *use.setting)

@@ -71,7 +71,7 @@ def required_secrets(region: Region) -> Iterator[RequiredSecret]:
     for secret in of_runtime.values():
         yield _required_secret(region, secret, region.secrets)
 
-    installed = {release.chart.name: release.values for release in helm_releases(region)}
+    installed = {release.chart.release_name: release.values for release in helm_releases(region)}
     of_add_ons = {secret.identity: secret for secret in add_on_secrets(region, installed)}
     for identity, secret in of_add_ons.items():
         if identity not in of_runtime:

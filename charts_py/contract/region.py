@@ -232,9 +232,8 @@ class FleetSettings(Additions, RegionSettings):
     )
 
     add_ons: AddOns | None = optional(
-        "Lets Argo CD install the add-ons that the region needs, such as cert-manager and Istio. `{}` "
-        "installs all of them with the default values. With `runtime: false`, Argo CD installs exactly the "
-        "add-ons that you list.",
+        "Lets Argo CD install the add-ons that you list, and those that the region needs, such as "
+        "cert-manager and Istio. `{}` installs only the needed ones.",
         "none: you install the add-ons",
     )
     federation: Federation | None = optional(
@@ -332,8 +331,11 @@ class Region(FleetSettings):
     )
     runtime: bool = setting("Whether the region runs NovaCron's own workloads.", default=True)
     listed_add_ons: tuple[str, ...] = setting(
-        "The keys that the fleet file lists under `addOns`. Set only in a region without the runtime.",
-        default=(),
+        "The keys that the fleet file lists under `addOns`.", default=()
+    )
+    add_on_objects: Mapping[str, tuple[Mapping[str, Any], ...]] = setting(
+        "The objects in the chart of each add-on that is not built in. Only CRDs have more than their names.",
+        default_factory=dict,
     )
     has_gateways: bool = setting(
         "Whether a Gateway in the cluster selects the ingress gateway. Set only for the add-ons, after your "

@@ -33,6 +33,11 @@ class RiskRule(StrEnum):
         DANGER,
         "An object that grants access is removed from Git but stays in force in the cluster.",
     )
+    ADD_ON_INSTALLED = (
+        "add-on-installed",
+        NOTICE,
+        "Argo CD starts to install an add-on in an existing region.",
+    )
     ACCESS_MISSING = (
         "access-missing",
         WARNING,

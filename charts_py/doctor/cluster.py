@@ -37,6 +37,7 @@ from charts_py.resources.argocd.add_ons import installed_add_ons
 from charts_py.resources.prerequisites.network_policy_probe import ProbeResult, to_prerequisite
 from charts_py.resources.prerequisites.prerequisites import Prerequisite, check_prerequisites, required_paths
 from charts_py.restore.cluster import Cluster
+from charts_py.synth.add_on_charts import ChartError, with_add_on_objects
 
 _PRIORITY_CLASSES_PATH: Final = "/apis/scheduling.k8s.io/v1/priorityclasses"
 _PATHS: Final = (
@@ -50,6 +51,10 @@ _PATHS: Final = (
 
 def check_cluster(root: Path, region: Region, kubectl: Kubectl, *, probe: bool) -> Iterator[Prerequisite]:
     """Yield the rows of the report. Only `probe` allows temporary objects in the cluster."""
+    try:
+        region = with_add_on_objects(root, region)
+    except ChartError as error:
+        yield results.unknown(f"chart of {error.key}", "not checked", str(error))
     responses = kubectl.get_many(sorted({*required_paths(region), *load_balancers.paths(region), *_PATHS}))
     yield from check_prerequisites(region, responses, installed_add_ons(region))
     try:

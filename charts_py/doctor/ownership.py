@@ -13,8 +13,9 @@ from charts_py.contract.scheduling import Object
 from charts_py.doctor import results
 from charts_py.doctor.results import fleet_line
 from charts_py.resources.argocd.add_ons import installed_add_ons
-from charts_py.resources.prerequisites.add_ons import ADD_ONS, AddOn
+from charts_py.resources.prerequisites.add_ons import AddOn
 from charts_py.resources.prerequisites.prerequisites import AccessDenied, Prerequisite
+from charts_py.resources.prerequisites.region_add_ons import region_add_ons
 
 DEPLOYMENTS_PATH: Final = "/apis/apps/v1/deployments"
 
@@ -53,7 +54,7 @@ def check_ownership(
         yield results.denied(NAME, "Deployments")
         return
     deployments = [mapping(each, "metadata") for each in mappings(responses[DEPLOYMENTS_PATH], "items")]
-    for add_on in ADD_ONS:
+    for add_on in region_add_ons(region):
         if add_on.key in managed:
             yield from _check_add_on(region, add_on, deployments, responses)
 
@@ -61,9 +62,11 @@ def check_ownership(
 def _check_add_on(
     region: Region, add_on: AddOn, deployments: Sequence[Object], responses: Mapping[str, object]
 ) -> Iterator[Prerequisite]:
-    releases = {chart.release or chart.name for chart in add_on.charts}
+    releases = {chart.release_name for chart in add_on.charts}
     applications = {names.region_application(region.environment, region.name, each) for each in releases}
-    if any(_application(metadata) in applications for metadata in deployments):
+    paths = add_on.paths(region)
+    live = [*deployments, *(mapping(responses[path], "metadata") for path in paths)]
+    if any(_application(metadata) in applications for metadata in live):
         return
 
     name = f"owner of {add_on.name}"
@@ -75,7 +78,7 @@ def _check_add_on(
                 name, f"{_installer(metadata) or 'another installer'} owns {deployment}", remedy
             )
             return
-    if isinstance(responses[add_on.paths(region)[0]], Mapping):
+    if paths[0].startswith("/apis/") and isinstance(responses[paths[0]], Mapping):
         advice = f"if more than its CRDs is installed, {remedy}"
         yield results.warning(name, "the cluster already serves its API", advice)
 

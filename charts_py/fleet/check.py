@@ -15,10 +15,11 @@ from charts_py.contract.accessors import mapping, sequence, value_at
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import FleetSettings
-from charts_py.contract.schema.json_schema import json_schema
+from charts_py.contract.schema.json_schema import json_schema, key_schema
 from charts_py.contract.schema.load import load
 from charts_py.contract.schema.validator import is_valid
 from charts_py.contract.settings.environment import Environment
+from charts_py.fleet.add_on_rules import add_on_findings
 from charts_py.fleet.app_values import FleetValues, ValuesOrigin
 from charts_py.fleet.coercion import coerce_types
 from charts_py.fleet.file_rules import cross_region_findings, file_findings
@@ -80,8 +81,9 @@ def check_document(
     if not isinstance(root.value, dict):
         return tuple(problems)
 
-    for finding in (*runtime_findings(root.value), *layer_findings(root.value)):
-        problems.append(source.problem(root.mark_of(finding.path), finding.path, finding.message))
+    for finding in (*runtime_findings(root.value), *layer_findings(root.value), *add_on_findings(root.value)):
+        mark = root.mark_of(finding.path)
+        problems.append(source.problem(mark, finding.path, finding.message, nearest=finding.nearest))
         invalid_paths.add(finding.path)
 
     file = _CheckedFile(source=source, root=root, shared=shared_root, invalid_paths=frozenset(invalid_paths))
@@ -259,7 +261,7 @@ def _missing_key_findings(schema: dict[str, Any], data: Any, path: KeyPath) -> I
         if key not in data:
             yield BrokenRule((*path, key), f"required key is missing: {properties[key]['description']}")
     for key, value in data.items():
-        yield from _missing_key_findings(properties[key], value, (*path, key))
+        yield from _missing_key_findings(key_schema(schema, key), value, (*path, key))
 
 
 def _innermost_optional_path(schema: dict[str, Any], path: KeyPath) -> KeyPath:
@@ -268,7 +270,7 @@ def _innermost_optional_path(schema: dict[str, Any], path: KeyPath) -> KeyPath:
     for depth, step in enumerate(path, start=1):
         if isinstance(step, int) or step not in schema.get("required", ()):
             innermost = path[:depth]
-        schema = schema["items"] if isinstance(step, int) else schema["properties"][step]
+        schema = key_schema(schema, step)
     return innermost
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from typing import Any, Final
 
+from charts_py.contract.schema.json_schema import key_schema
 from charts_py.contract.schema.validator import is_valid
 from charts_py.contract.schema.yaml_scalar import resolve_scalar
 from charts_py.inputs.positions import Node
@@ -35,7 +36,7 @@ def coerce_types(node: Node, schema: dict[str, Any]) -> Node:
         return node
     entries = {
         key: entry._replace(
-            node=coerce_types(_unwrap_name_reference(entry.node, key, schema), _child_schema(schema, key))
+            node=coerce_types(_unwrap_name_reference(entry.node, key, schema), key_schema(schema, key))
         )
         for key, entry in node.entries.items()
     }
@@ -49,14 +50,7 @@ def _unwrap_name_reference(node: Node, key: str | int, schema: dict[str, Any]) -
     if (
         isinstance(key, int)
         and node.entries.keys() == {"name"}
-        and _child_schema(schema, key).get("type") == "string"
+        and key_schema(schema, key).get("type") == "string"
     ):
         return node.entries["name"].node
     return node
-
-
-def _child_schema(schema: dict[str, Any], key: str | int) -> dict[str, Any]:
-    """Return the schema of a value in a mapping or list, or an empty schema if the key is unknown."""
-    additional = schema.get("additionalProperties")
-    child = schema.get("items") if isinstance(key, int) else schema.get("properties", {}).get(key, additional)
-    return child if isinstance(child, dict) else {}

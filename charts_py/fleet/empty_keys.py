@@ -58,8 +58,9 @@ def _consequence(path: KeyPath, mark: Mark, file: FleetSource) -> str:
     if setting[:1] == ("addOns",) and setting[2:3] == (VALUES,) and len(setting) > 4:
         return f"discards the values that the chart and NovaCron set there. {_FIX}"
 
-    is_listed_add_on = data.get("runtime") is False and setting[:-1] == ("addOns",)
-    if is_listed_add_on or _is_optional_feature(setting):
+    if setting[:-1] == ("addOns",):
+        return f"does not list {setting[-1]}. Write `{{}}` or its settings to install it, or remove the key"
+    if _is_optional_feature(setting):
         return f"leaves {setting[-1]} disabled. Write `{{}}` or its settings to enable it, or remove the key"
     return ""
 

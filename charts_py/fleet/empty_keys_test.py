@@ -32,6 +32,7 @@ def warnings(tmp_path, keys, value):
         ("labels.team", "discards defaults.labels.team"),
         ("values.shop", "discards defaults.values.shop"),
         ("images.registry", "discards images.registry"),
+        ("addOns.argoRollouts", "does not list argoRollouts"),
         ("postgresql", "leaves postgresql disabled"),
         ("patches.Deployment/novacron-api.spec.strategy", "removes the field"),
         ("addOns.metricsServer.values.metrics-server.resources", "discards the values that the chart"),

@@ -43,6 +43,8 @@ def _without_required(schema: dict[str, Any]) -> dict[str, Any]:
         partial["properties"] = {
             key: _without_required(entry) for key, entry in partial["properties"].items()
         }
+        if other_keys := partial.get("additionalProperties"):
+            partial["additionalProperties"] = _without_required(other_keys)
     return partial
 
 

@@ -2,7 +2,7 @@ import json
 
 import pytest
 
-from charts_py.fleet import kustomize
+from charts_py.fleet import kustomize, rendering
 from charts_py.renderers.conftest import tools
 from tests.fakes.source_repositories import commit
 
@@ -35,7 +35,7 @@ def test_base_is_found_through_an_absolute_link_outside_the_repository(tools, tm
     kustomization = tmp_path / "repository/shop/kustomization.yaml"
 
     assert json.loads(kustomize.build(kustomization))["data"] == {"size": "1"}
-    with kustomize.untrusted(fetch=False), pytest.raises(kustomize.NotBuiltError, match="outside the repo"):
+    with rendering.untrusted(fetch=False), pytest.raises(rendering.NotBuiltError, match="outside the repo"):
         kustomize.build(kustomization)
 
 

@@ -152,7 +152,7 @@ def _own_region(data: Mapping[str, Any], position: int, settings: FleetSettings,
         images=_region_images(data, entry),
         position=position,
         runtime=runtime,
-        listed_add_ons=() if runtime else listed_add_ons(data.get("defaults", {}), entry),
+        listed_add_ons=listed_add_ons(data.get("defaults", {}), entry),
         synced_by_argocd=synced_by_argocd,
         separate_applications=synced_by_argocd and data.get("applications") == "separate",
     )

@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from functools import cache
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, sequence, value_at
 from charts_py.contract.region import FleetSettings, Region
 from charts_py.contract.schema.setting import setting_keys, to_plain_data
-from charts_py.contract.settings.add_ons import DEPENDENCIES
 from charts_py.contract.settings.additions import PodAdditions, Pods
-from charts_py.fleet.merge import listed_add_ons
 from charts_py.fleet.settings_rules import BrokenRule
 from charts_py.inputs.positions import KeyPath
 
@@ -66,9 +64,6 @@ def runtime_findings(data: Mapping[str, Any]) -> Iterator[BrokenRule]:
     yield from _settings_findings(defaults, ("defaults",))
     for position, region in enumerate(sequence(data, "regions")):
         yield from _settings_findings(region, ("regions", position))
-        # With a hub, another environment can provide an add-on, so `shared_clusters.py` runs this check.
-        if value_at(data, "argocd", "mode") != "hub":
-            yield from add_on_findings(defaults, region, position)
 
 
 def _settings_findings(settings: object, location: KeyPath) -> Iterator[BrokenRule]:
@@ -92,23 +87,6 @@ _ADD_ON_OF_SETTING: Final = {
     "serviceMesh": "istio",
     "traces": "openTelemetry",
 }
-
-
-def add_on_findings(
-    defaults: Mapping[str, Any], region: object, position: int, available: Collection[str] = ()
-) -> Iterator[BrokenRule]:
-    """Report the add-ons that cannot become healthy without another one that is not listed or `available`."""
-    listed = listed_add_ons(defaults, mapping(region))
-    for add_on in listed:
-        missing = [needed for needed in DEPENDENCIES.get(add_on, ()) if needed not in (*listed, *available)]
-        if not missing:
-            continue
-        location: KeyPath = ("regions", position) if add_on in mapping(region, "addOns") else ("defaults",)
-        message = (
-            f"this add-on needs {' and '.join(missing)}; add `{missing[0]}: {{}}` under addOns, or "
-            f"`{missing[0]}: {{managed: false}}` if the cluster already has it"
-        )
-        yield BrokenRule((*location, "addOns", add_on), message)
 
 
 def region_runtime_findings(region: Region) -> Iterator[BrokenRule]:

@@ -8,7 +8,6 @@ from charts_py.fleet.python_region import RegionError, validate_region
 from charts_py.fleet.yaml_reader import read_yaml
 
 HEAD = "environment: lab\nruntime: false\n"
-ARGOCD = "\nargocd: {mode: hub, repoURL: 'https://git.example.com/fleet.git'}"
 
 
 def check(text):
@@ -44,13 +43,6 @@ def test_fleet_with_the_runtime_still_needs_a_version(runtime):
 def test_setting_that_needs_the_runtime_is_one_error_at_its_line(text, location):
     (headline,) = headlines(HEAD + text)
     assert headline.startswith(f"{location}: this setting configures NovaCron's runtime")
-
-
-def test_add_on_asks_for_the_add_on_that_it_needs():
-    (headline,) = headlines(HEAD + "defaults: {addOns: {openTelemetry: {}}}\nregions: [{name: a}, {name: b}]")
-    assert "defaults.addOns.openTelemetry: this add-on needs certManager" in headline
-    provided = "regions: [{name: a, addOns: {openTelemetry: {}, certManager: {managed: false}}}]"
-    assert isinstance(check(HEAD + provided + ARGOCD), FleetSource)
 
 
 @pytest.mark.parametrize(

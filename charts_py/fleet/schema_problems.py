@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.schema import patterns
+from charts_py.contract.schema.json_schema import key_schema
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.schema.validator import Violation, iter_violations
 from charts_py.contract.settings import backup_schedules, rates
@@ -61,9 +62,9 @@ def _without_null(value: Any, schema: dict[str, Any]) -> Any:
     """Drop the nulls of known keys. An unknown key is kept, so that it is reported."""
     if not isinstance(value, dict):
         return value
-    known = schema.get("properties", value)
+    known = schema["properties"] if schema.get("additionalProperties") is False else value
     return {
-        key: _without_null(entry, schema.get("properties", {}).get(key, {}))
+        key: _without_null(entry, key_schema(schema, key))
         for key, entry in value.items()
         if entry is not None or key not in known
     }
@@ -233,6 +234,9 @@ _PATTERN_DESCRIPTIONS: Final[dict[str, str]] = {
     patterns.LABEL_VALUE: "a label value: at most 63 letters, digits, `-`, `_` and `.`, as in platform",
     patterns.QUANTITY: "a Kubernetes quantity, as in 500m or 2 for CPU, 512Mi or 32Gi for memory or storage",
     patterns.SEMVER: "a semantic version, as in 4.0.0",
+    patterns.CHART_VERSION: "an exact version instead of a range, as in 2.20.2",
+    patterns.CHART_NAME: "the name of a chart without its repository, as in keda",
+    patterns.HELM_RELEASE: "at most 53 lower-case letters, digits and hyphens, as in sealed-secrets",
     patterns.KUBERNETES: f"a Kubernetes minor version, {KUBERNETES_VERSIONS[0]} or later",
     patterns.IMAGE: "a container image with a tag, as in registry.example.com/postgresql:18.6",
     patterns.IMAGE_TAG: "an image tag: at most 128 letters, digits, `_`, `.` and `-`, as in 3.7.1",

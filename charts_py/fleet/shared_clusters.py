@@ -5,15 +5,14 @@ Only an Argo CD hub gives a cluster name the same meaning in every environment.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from charts_py.contract.accessors import mapping, value_at
+from charts_py.contract.accessors import value_at
 from charts_py.contract.finding import Finding
 from charts_py.contract.region import Region
 from charts_py.fleet.check import FleetSource
-from charts_py.fleet.runtime_rules import add_on_findings
 
 
 class HubRegion(NamedTuple):
@@ -57,10 +56,7 @@ def cluster_problems(sources: Sequence[FleetSource]) -> list[Finding]:
     problems: list[Finding] = []
     for members in hub_clusters(sources).values():
         problems += _unintended_sharing(members) or _second_runtimes(members)
-        if len(members) == 1:  # Only synth knows which add-ons a neighbor's runtime installs.
-            problems += missing_add_ons(members[0], available=())
-    # A mistake under `defaults` occurs in every region.
-    return list(dict.fromkeys(problems))
+    return problems
 
 
 def _unintended_sharing(members: Sequence[HubRegion]) -> list[Finding]:
@@ -91,15 +87,6 @@ def _second_runtimes(members: Sequence[HubRegion]) -> list[Finding]:
         )
         problems.append(_cluster_problem(member, message))
     return problems
-
-
-def missing_add_ons(member: HubRegion, available: Collection[str]) -> Iterator[Finding]:
-    """Report each add-on that needs another one, which is neither listed nor `available` in the cluster."""
-    if member.region.runtime:
-        return
-    defaults = mapping(member.file.root.value, "defaults")
-    for finding in add_on_findings(defaults, member.entry, member.region.position, available):
-        yield member.file.problem(finding.path, finding.message)
 
 
 def _cluster_problem(member: HubRegion, message: str) -> Finding:

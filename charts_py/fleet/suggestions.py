@@ -40,11 +40,13 @@ _OUR_SPELLING: Final[dict[KeyPath, str]] = {
 
 def spelling_hint(path: KeyPath) -> str | None:
     """Return how to write the rejected setting at this path of a fleet file, if the mistake is common."""
-    if path[:1] == ("defaults",):
-        return _OUR_SPELLING.get(path[1:])
-    if path[:1] == ("regions",):
-        return _OUR_SPELLING.get(path[2:])
-    return None
+    match path:
+        case ("defaults", *setting) | ("regions", _, *setting):
+            if setting[:1] == ["addOns"] and setting[2:-1] == ["values"]:
+                return "nest the Helm values under the name of their chart"
+            return _OUR_SPELLING.get(tuple(setting))
+        case _:
+            return None
 
 
 def closest_match(word: str, candidates: Iterable[str]) -> str | None:

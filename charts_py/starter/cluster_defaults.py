@@ -61,6 +61,4 @@ def _add_on_settings(responses: Mapping[str, object]) -> dict[str, Any]:
     for key, path in _ADD_ON_APIS.items():
         if isinstance(responses.get(path), Mapping):
             settings[key] = {"managed": False}
-    if cluster_traits.is_k3s(responses):
-        settings["istio"] = {"values": {"cni": {"global": {"platform": "k3s"}}}}
     return settings

@@ -122,6 +122,16 @@ def _tool_managers(fleet: _Fleet) -> list[_Json]:
     ]
 
 
+def _chart_dependency(name: str, chart: str, version: str, repository: str) -> str:
+    """Return a JSONata expression for one dependency. The arguments are expressions too."""
+    return (
+        f"($url := {repository}; "
+        f"$merge([{{'depName': {name}, 'currentValue': {version}}}, $contains($url, 'oci://') "
+        f"? {{'datasource': 'docker', 'packageName': $replace($url, /^oci:..|[\\/]+$/, '') & '/' & {chart}}} "
+        f": {{'datasource': 'helm', 'packageName': {chart}, 'registryUrl': $url}}]))"
+    )
+
+
 def _add_on_manager(fleet: _Fleet) -> _Json:
     queries = []
     for add_on in ADD_ONS:
@@ -129,13 +139,16 @@ def _add_on_manager(fleet: _Fleet) -> _Json:
             continue
         chart = add_on.charts[0]  # All charts of an add-on have the same version.
         repository = f"[repository, $$.defaults.addOns.{add_on.key}.repository, '{chart.repository}'][0]"
-        queries.append(
-            f"[defaults, regions].addOns.{add_on.key}[version].($url := {repository}; "
-            f"$merge([{{'depName': '{add_on.key}', 'currentValue': version}}, $contains($url, 'oci://') "
-            f"? {{'datasource': 'docker', "
-            f"'packageName': $replace($url, /^oci:..|[\\/]+$/, '') & '/{chart.name}'}} "
-            f": {{'datasource': 'helm', 'packageName': '{chart.name}', 'registryUrl': $url}}]))"
-        )
+        dependency = _chart_dependency(f"'{add_on.key}'", f"'{chart.name}'", "version", repository)
+        queries.append(f"[defaults, regions].addOns.{add_on.key}[version].{dependency}")
+
+    # A region can set the version of a user's chart that `defaults` names.
+    dependency = _chart_dependency("$name", "$all.chart", "$own.version", "$all.repository")
+    queries.append(
+        "[defaults, regions].addOns[$type($) = 'object'].$each($, function($own, $name) { $own.version ? ("
+        "$all := $merge([{}, $lookup($$.defaults.addOns, $name), $own]); "
+        f"$all.chart and $all.repository ? {dependency}) }})"
+    )
     return {
         "description": "Add-ons. `novacron release --pin` writes their versions to the fleet file.",
         "customType": "jsonata",

@@ -125,6 +125,12 @@ def _without_records(version: Version) -> Version:
         key = application.instance, application.project
         projects[key] = deployed.grants(*key)
 
+    # Only the project records the kinds and namespaces of the add-ons' charts.
+    for add_on in deployed.add_ons.values():
+        key = add_on.instance, add_on.project
+        if key in deployed.projects:
+            projects[key] = deployed.projects[key]
+
     needed = Deployed(
         applications=applications,
         add_ons={name: add_on for name, add_on in deployed.add_ons.items() if not add_on.is_emptied},

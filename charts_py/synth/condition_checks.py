@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Final, NamedTuple
 
-from charts_py.contract.accessors import value_at
 from charts_py.contract.region import Region
-from charts_py.contract.schema.setting import Condition, to_plain_data
+from charts_py.contract.schema.setting import Condition
 from charts_py.contract.settings import conditions
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.volumes import has_volume_without_class
@@ -29,8 +28,6 @@ class Use(NamedTuple):
 
 
 def is_met(condition: Condition, use: Use) -> bool:
-    if isinstance(condition, conditions.AddOnInstalled):
-        return _configures_add_on(use)
     return bool(CHECKS[condition](use))
 
 
@@ -69,16 +66,14 @@ def _has_restricting_receiver(use: Use) -> bool:
     )
 
 
-def _configures_add_on(use: Use) -> bool:
-    # `novacron init` records these facts about a cluster before the region needs the add-on.
-    describes_cluster = use.path[2:] == ("managed",) and not use.value
-    return describes_cluster or use.path[-2:] == ("global", "platform") or use.installs(use.path[1])
+def _describes_cluster(use: Use) -> bool:
+    return use.path[2:] == ("managed",) and not use.value
 
 
 def _is_managed(use: Use) -> bool:
-    if _configures_add_on(use):
-        return True
-    return value_at(to_plain_data(use.region.add_ons), str(use.path[1]), "managed") is not False
+    return _describes_cluster(use) or bool(
+        use.region.add_ons and use.region.add_ons[str(use.path[1])].managed
+    )
 
 
 CHECKS: Final[Mapping[Condition, Callable[[Use], object]]] = {
@@ -140,6 +135,7 @@ CHECKS: Final[Mapping[Condition, Callable[[Use], object]]] = {
     conditions.OWN_STORAGE_CLASS: lambda use: has_volume_without_class(use.region),
     conditions.OWN_STORE_CLASS: lambda use: use.region.store.volume.storage_class is None,
     conditions.MANAGED: _is_managed,
+    conditions.NOT_FROM_PROVIDER: lambda use: _describes_cluster(use) or use.installs(use.path[1]),
     conditions.autoscaler("cluster-autoscaler"): _has_autoscaler("cluster-autoscaler"),
     conditions.autoscaler("karpenter"): _has_autoscaler("karpenter"),
     conditions.routed_by("latency"): _is_routed_by("latency"),

@@ -3,7 +3,6 @@ import typing
 
 from charts_py.contract.schema.json_schema import field_types
 from charts_py.contract.schema.setting import setting_info
-from charts_py.contract.settings.conditions import AddOnInstalled
 from charts_py.contract.settings.environment import FleetFile
 from charts_py.synth.condition_checks import CHECKS
 
@@ -18,6 +17,6 @@ def conditions_below(annotation):
 
 
 def test_every_condition_of_a_setting_has_a_check():
-    declared = {each for each in conditions_below(FleetFile) if not isinstance(each, AddOnInstalled)}
+    declared = set(conditions_below(FleetFile))
     assert len(declared) > 30
     assert declared - CHECKS.keys() == set()

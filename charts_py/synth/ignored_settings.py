@@ -18,6 +18,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.repository import APP
 from charts_py.contract.schema.json_schema import field_types, strip_optional
 from charts_py.contract.schema.setting import (
+    OTHER_KEYS,
     Condition,
     is_required,
     setting_default,
@@ -222,10 +223,13 @@ def _values(
 
 @cache
 def _field(cls: type, key: str) -> _Field:
-    declared = next(each for each in dataclasses.fields(cls) if setting_key(each) == key)
+    fields = {setting_key(each): each for each in dataclasses.fields(cls)}
+    declared = fields.get(key) or fields[OTHER_KEYS]
     annotation, _ = strip_optional(field_types(cls)[declared.name])
     if typing.get_origin(annotation) is tuple:
         annotation = typing.get_args(annotation)[0]
+    elif key not in fields:
+        annotation = typing.get_args(annotation)[1]
     info = setting_info(declared)
     default = None if is_required(declared) else setting_default(declared)
     return _Field(

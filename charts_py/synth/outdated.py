@@ -12,7 +12,7 @@ from charts_py.contract.risks import RiskRule
 def outdated_warning(root: Path) -> Finding | None:
     """Return a warning if the generated manifests do not match the fleet files."""
     # Imported here, because most runs never need the generator.
-    from charts_py.fleet.kustomize import NotBuiltError
+    from charts_py.fleet.rendering import NotBuiltError
     from charts_py.synth.model import Request
     from charts_py.synth.progress import Progress
     from charts_py.synth.run import run

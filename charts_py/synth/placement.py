@@ -20,6 +20,7 @@ from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_ki
 from charts_py.output.file_names import directory_name
 from charts_py.resources.additions import is_omitted, with_additions
 from charts_py.resources.argocd.layers import application_layer
+from charts_py.resources.prerequisites.region_add_ons import add_on_crds
 from charts_py.resources.region_layers import LAYERS
 from charts_py.synth.delete_hooks import is_helm_delete_hook, without_helm_delete_types
 from charts_py.validation.schemas.check import SchemaCheck
@@ -102,7 +103,7 @@ def _place_user_objects(
     region: Region, items: Sequence[Synthesized], built_ins: Sequence[PlacedObject], schemas: SchemaCheck
 ) -> Placement:
     core_paths = {item.path for item in items if _is_platform_side(region, item)}
-    others = [built_in.manifest for built_in in built_ins]
+    others = [*add_on_crds(region), *(built_in.manifest for built_in in built_ins)]
     paths, manifests = user_manifests(items, others, region.kubernetes, schemas)
 
     placed = []

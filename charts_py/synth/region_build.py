@@ -17,6 +17,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.repository import APP, GENERATED
 from charts_py.resources import federation
 from charts_py.resources.additions import user_objects
+from charts_py.resources.prerequisites.region_add_ons import add_on_crds
 from charts_py.synth.parallelism import region_processes
 from charts_py.synth.progress import Progress
 from charts_py.synth.second_build import SecondBuild
@@ -147,7 +148,7 @@ def region_findings(
 ) -> list[Finding]:
     """Run the schema check and the built-in rules on one region, before waivers."""
     findings = [
-        *schemas.run(region.path, region.kubernetes, built.manifests),
+        *schemas.run(region.path, region.kubernetes, built.manifests, add_on_crds=add_on_crds(region)),
         *registry.run_region(
             region, federation.member_cluster_objects(region, built.by_layer()), built.omitted, memo
         ),

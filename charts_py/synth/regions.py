@@ -9,9 +9,12 @@ from pathlib import Path
 from charts_py.contract.region import Region
 from charts_py.contract.repository import SCHEMAS
 from charts_py.fleet.generation_rules import generation_problems
+from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
 from charts_py.fleet.problem import FleetError
 from charts_py.fleet.python_region import RegionError, mark_valid
 from charts_py.fleet.read import read_sources
+from charts_py.resources.prerequisites.region_add_ons import add_on_crds
+from charts_py.synth.add_on_charts import render_add_ons
 from charts_py.validation.schemas.check import SchemaCheck
 
 
@@ -52,11 +55,15 @@ def load_regions(root: str | os.PathLike[str] = ".") -> list[Region]:
     sources = read_sources(Path(root) / "fleet")
     if problems := generation_problems(sources):
         raise FleetError(problems)
+    sources, _ = render_add_ons(Path(root), sources, None)
     schemas = SchemaCheck(Path(root) / SCHEMAS)
     return [prepare_region(region, schemas) for file in sources for region in file.environment.regions]
 
 
 def prepare_region(region: Region, schemas: SchemaCheck) -> Region:
     """Return a region of a valid fleet, ready to be built."""
-    manifests = schemas.drop_unset_nulls(region.kubernetes, region.manifests)
+    crds = add_on_crds(region)
+    cluster_scoped = cluster_scoped_kinds(crds)
+    placed = [apply_default_namespace(dict(each), "", cluster_scoped) for each in region.manifests]
+    manifests = schemas.drop_unset_nulls(region.kubernetes, [*crds, *placed])[len(crds) :]
     return mark_valid(replace(region, manifests=manifests))

@@ -16,16 +16,13 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import GENERATED
 from charts_py.fleet.check import FleetSource
-from charts_py.fleet.merge import setting_path
-from charts_py.fleet.problem import FleetError
-from charts_py.fleet.shared_clusters import HubRegion, hub_clusters, missing_add_ons
+from charts_py.fleet.shared_clusters import hub_clusters
 from charts_py.generated_files.git_tree import WorkingTree
 from charts_py.resources.additions import user_objects
-from charts_py.resources.argocd.add_ons import installed_add_ons
 from charts_py.resources.argocd.deployed import Deployed
 from charts_py.resources.federation import member_cluster_objects
-from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from charts_py.resources.prerequisites.externals import externals
+from charts_py.resources.prerequisites.region_add_ons import add_on_crds
 from charts_py.validation.checks import registry, severity
 from charts_py.validation.checks.rules.uniqueness import duplicate_object
 from charts_py.validation.schemas.check import RULE, RULE_MISSING, SchemaCheck
@@ -79,7 +76,9 @@ def with_neighbors(
     crds = filter(is_crd, others.values())
     external = _external_objects(region, own_ids, others)
     repeated = [
-        *schemas.run(region.path, region.kubernetes, [*crds, *built.manifests]),
+        *schemas.run(
+            region.path, region.kubernetes, [*crds, *built.manifests], add_on_crds=add_on_crds(region)
+        ),
         *registry.run(
             region.path,
             [*others.values(), *own_objects],
@@ -130,46 +129,6 @@ def _duplicates(region: Region, own: set[ObjectId], neighbors: NeighborObjects) 
 
     for identity in sorted(duplicates):
         yield Finding(duplicate_object.id, message, cluster=region.path, object=identity)
-
-
-def check_shared_add_ons(sources: Sequence[FleetSource]) -> None:
-    """Raise FleetError if a shared cluster would get an add-on twice, or lacks one that another one needs."""
-    problems: list[Finding] = []
-    for members in hub_clusters(sources).values():
-        if len(members) == 1:
-            continue
-        problems += _repeated_add_ons(members)
-
-        region = members[0].region
-        available = [add_on.key for add_on in ADD_ONS if add_on.key and add_on.is_required_in_cluster(region)]
-        for member in members:
-            problems += missing_add_ons(member, available)
-
-    if problems:
-        raise FleetError(problems)
-
-
-def _repeated_add_ons(members: Sequence[HubRegion]) -> Iterator[Finding]:
-    owners: dict[str, HubRegion] = {}
-    for member in members:
-        for key in installed_add_ons(member.region):
-            owner = owners.setdefault(key, member)
-            if owner is member:
-                continue
-            first = _add_on_problem(owner, key, "").location
-            message = (
-                f"{owner.region.path} ({first.file}:{first.line}) also installs {key} in cluster "
-                f"{owner.region.cluster}; remove it from one of the environments, or set `managed: false`"
-            )
-            yield _add_on_problem(member, key, message)
-
-
-def _add_on_problem(member: HubRegion, key: str, message: str) -> Finding:
-    file, region = member
-    path = setting_path(file.root, region.position, ("addOns", key))
-    if file.root.find(path) is None:  # The runtime's add-ons need not be listed.
-        path = setting_path(file.root, region.position, ("addOns",))
-    return file.problem(path, message)
 
 
 def shares_a_cluster(environment: str | None, sources: Sequence[FleetSource], deployed: Deployed) -> bool:

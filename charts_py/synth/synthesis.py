@@ -31,6 +31,8 @@ from charts_py.output.index import is_index
 from charts_py.output.write_plan import Difference, WritePlan
 from charts_py.output.writer import apply_plans, find_output_dirs, plan_all_writes
 from charts_py.resources.versions import unsupported_charts
+from charts_py.synth.add_on_charts import render_add_ons
+from charts_py.synth.add_on_checks import check_add_ons
 from charts_py.synth.app_error import AppError
 from charts_py.synth.app_record import record_app_run
 from charts_py.synth.cache import (
@@ -54,7 +56,7 @@ from charts_py.synth.pins import pin_warnings, refuse_deletions_by_another_commi
 from charts_py.synth.progress import Progress
 from charts_py.synth.run_warnings import RunWarnings
 from charts_py.synth.session import BuildSession
-from charts_py.synth.shared_clusters import check_shared_add_ons, shares_a_cluster
+from charts_py.synth.shared_clusters import shares_a_cluster
 from charts_py.synth.team_image_warnings import team_image_warnings
 from charts_py.synth.unpinned_charts import unpinned_chart_warnings
 from charts_py.validation.checks.waivers import expiry_warnings, tolerated_expiries
@@ -78,7 +80,9 @@ def run_pipeline(
 
     fleet = request.root / "fleet"
     sources, unusable = _read_supported(fleet, request.environment)
-    check_shared_add_ons(sources)
+    check_add_ons(sources)
+    sources, unrendered = render_add_ons(request.root, sources, request.environment)
+    unusable = (*unusable, *unrendered)
     environments = [_with_argocd_folder(file.environment, request.root) for file in sources]
     committed = read_committed(request.root, environments, forget_removed=request.forget_removed)
 

@@ -69,6 +69,22 @@ def test_pin_without_the_runtime_installs_no_add_on_in_another_region(tmp_path):
     assert running(fleet) == before
 
 
+def test_pin_installs_no_add_on_that_only_another_region_needs(tmp_path):
+    fleet = create(tmp_path)
+    assert "regions[0].addOns.cloudNativePg.version" in novacron_output(fleet, "release", "--pin")
+    assert ("addOns", "cloudNativePg", "version") not in running(fleet)["west"]
+
+
+@pytest.mark.parametrize(("chart", "expected"), [("keda", "v2.21.0"), ("other", "2.20.2")])
+def test_users_add_on_is_promoted_if_it_has_the_same_chart(tmp_path, chart, expected):
+    text = "defaults: {addOns: {keda: {chart: %s, version: %s, repository: 'oci://example.com/charts'}}}\n"
+    text += "regions: [{name: %s}]"
+    fleet = create(tmp_path, text % (chart, "v2.21.0", "north"), text % ("keda", "2.20.2", "east"))
+    assert bool(promote(fleet, "--add-ons")["left_behind"]) == (chart == "other")
+    assert running(fleet)["east"]["addOns", "keda", "version"] == expected
+    assert expected in novacron_output(fleet, "explain", "production.east.addOns.keda.version")
+
+
 def test_plain_promotion_only_lists_the_versions(tmp_path):
     result = promote(create(tmp_path))
     assert not result["changes"]

@@ -77,7 +77,9 @@ class Setting(NamedTuple):
     def children(self):
         if "properties" in self.schema.get("items", {}):
             return [self.child(0, self.schema["items"])]
-        if "properties" in (self.schema.get("additionalProperties") or {}):
+        if "properties" not in self.schema and "properties" in (
+            self.schema.get("additionalProperties") or {}
+        ):
             return [self.child("core", self.schema["additionalProperties"])]
         return [self.child(key, schema) for key, schema in self.schema.get("properties", {}).items()]
 

@@ -27,7 +27,7 @@ from tests.fakes.risky_changes import RISKY, verdict
 from tests.fakes.routes import ingress
 from tests.review.overridden_fleet import hold_a_region, release_a_rolled_back_image, remove_the_soak
 from tests.review.small_fleet import SmallFleet, risks
-from tests.review.upgrade_examples import istio_upgrade
+from tests.review.upgrade_examples import istio_upgrade, list_an_add_on
 
 __all__ = ["cache_directory", "tools"]
 
@@ -131,6 +131,7 @@ FLEET_EXAMPLES = {
     "access-missing": lambda root: risks(roll_back_without_access(root).report()),
     "access-revoked": lambda root: risks(forget_access(root).report()),
     "access-revoked.redis": restrict_the_redis_users,
+    "add-on-installed": lambda root: risks(list_an_add_on(root)),
     "application-changed": move_to_another_layer,
     "data-deleted": read_api_tokens_from_a_store,
     "image-not-promoted": release_to_production_first,

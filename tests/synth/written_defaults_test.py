@@ -14,6 +14,7 @@ from charts_py.contract.region import FleetRegion, FleetSettings
 from charts_py.contract.schema.json_schema import field_types, strip_optional
 from charts_py.contract.schema.load import load
 from charts_py.contract.schema.setting import (
+    OTHER_KEYS,
     is_required,
     setting_default,
     setting_info,
@@ -179,6 +180,8 @@ def settings_of(cls, path=(), inherited=None):
         if cls is FleetRegion and field in dataclasses.fields(FleetSettings):
             continue
         key = setting_key(field)
+        if key == OTHER_KEYS:
+            continue  # `user_add_ons_test.py` has the only default of a user's add-on.
         name = f"{cls.__name__}.{key}"
         default = None if is_required(field) else to_plain_data(setting_default(field))
         default = (inherited or {}).get(key, default)

@@ -19,16 +19,18 @@ pytestmark = [pytest.mark.needs("renovate"), pytest.mark.long(seconds=20)]
 
 CHARTS = {add_on.key: add_on.charts[0] for add_on in ADD_ONS if add_on.charts}
 MIRROR = "https://charts.example.com"
+KEDA = {"chart": "keda", "repository": MIRROR, "version": "2.20.2"}
 COMMIT = "c0ffee12" * 5
 FLEET = f"""\
 regions:
   - {{name: one, addOns: {{istio: {{version: 1.29.0, repository: "{MIRROR}"}}, velero: {{managed: false}}}}}}
+  - {{name: two, addOns: {{keda: {{version: 2.19.0}}}}}}
 defaults:
   # image: registry.example.com/comment:1.0
   postgresql:
     image: registry.example.com:5000/postgresql:17.6-standard@sha256:{"0" * 64}
   redis: {{image: "registry.example.com/redis:v8.2.1"}}
-  addOns: {json.dumps({key: {"version": "1.2.3"} for key in CHARTS})}
+  addOns: {json.dumps({key: {"version": "1.2.3"} for key in CHARTS} | {"keda": KEDA})}
 """
 FILES = {
     "requirements.txt": f"novacron @ git+https://git.example.com/novacron.git@{COMMIT}\n",
@@ -104,6 +106,8 @@ def test_renovate_finds_every_version_of_staging_and_none_of_production(tmp_path
     assert versions("fleet/staging.yaml") == {
         *((key, "1.2.3") for key in CHARTS),
         ("istio", "1.29.0"),
+        ("keda", "2.19.0"),
+        ("keda", "2.20.2"),
         ("postgresql", "17.6-standard"),
         ("redis", "v8.2.1"),
     }

@@ -16,7 +16,7 @@ from typing import Any, Final
 from charts_py.contract.finding import Finding
 from charts_py.contract.region import FleetRegion, Region
 from charts_py.contract.schema.json_schema import field_types, strip_optional
-from charts_py.contract.schema.setting import setting_info, setting_keys
+from charts_py.contract.schema.setting import OTHER_KEYS, setting_info, setting_keys
 from tools.docgen import markdown
 
 _INTRODUCTION: Final = """
@@ -64,6 +64,8 @@ def _fleet_keys(cls: type, prefix: str = "") -> Iterator[tuple[type, str]]:
         path = prefix + key
         if typing.get_origin(annotation) is tuple:
             annotation, path = typing.get_args(annotation)[0], f"{path}[]"
+        elif key == OTHER_KEYS:
+            annotation = typing.get_args(annotation)[1]
         if isinstance(annotation, type) and dataclasses.is_dataclass(annotation):
             yield annotation, path
             yield from _fleet_keys(annotation, f"{path}.")

@@ -10,6 +10,7 @@ from typing import Any, Final, NamedTuple
 
 from charts_py.contract.schema.json_schema import field_types, json_schema, strip_optional
 from charts_py.contract.schema.setting import (
+    OTHER_KEYS,
     is_required,
     setting_default,
     setting_info,
@@ -46,6 +47,10 @@ def settings(cls: type[Any], prefix: str = "", inherited: Any = None) -> Iterato
     properties = json_schema(cls, strict=False)["properties"]
     for field in dataclasses.fields(cls):
         path, info = prefix + setting_key(field), setting_info(field)
+        if info.key == OTHER_KEYS:
+            yield Setting(path, "object", "", markdown.text(info.description))
+            yield from settings(typing.get_args(field_types(cls)[field.name])[1], f"{path}.")
+            continue
         if inherited is not None:
             default = getattr(inherited, field.name)
         else:

@@ -16,6 +16,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Literal
 
 from charts_py.contract.schema.setting import (
+    OTHER_KEYS,
     SettingInfo,
     declared_rules,
     is_required,
@@ -71,13 +72,23 @@ def json_schema(
     if required_keys:
         schema["required"] = required_keys
     schema["properties"] = properties
-    if strict:
+    if other_keys := properties.pop(OTHER_KEYS, None):
+        description = other_keys["description"]
+        schema["additionalProperties"] = {**other_keys["additionalProperties"], "description": description}
+    elif strict:
         schema["additionalProperties"] = False
     if cel and declared_rules(cls):
         schema["x-kubernetes-validations"] = [
             {"rule": rule.cel, "message": rule.message} for rule in declared_rules(cls)
         ]
     return schema
+
+
+def key_schema(schema: Mapping[str, Any], key: str | int) -> dict[str, Any]:
+    """Return the schema of a value in a mapping or list, or an empty schema if the key is unknown."""
+    additional = schema.get("additionalProperties")
+    child = schema.get("items") if isinstance(key, int) else schema.get("properties", {}).get(key, additional)
+    return child if isinstance(child, dict) else {}
 
 
 def _field_schema(

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from charts_py.contract.schema.cel import compile_rule
 from charts_py.contract.schema.json_schema import field_types, strip_optional
-from charts_py.contract.schema.setting import declared_rules, setting_keys
+from charts_py.contract.schema.setting import OTHER_KEYS, declared_rules, setting_keys
 
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance
@@ -33,6 +33,9 @@ class RuleViolation:
 def load(cls: type[S], data: Mapping[str, Any]) -> S:
     """Return an instance of `cls` from `data`, with defaults for absent keys. Rules are not checked."""
     fields = _fields(cls)
+    if OTHER_KEYS in fields:
+        declared = {key: value for key, value in data.items() if key in fields and key != OTHER_KEYS}
+        data = {**declared, OTHER_KEYS: {key: data[key] for key in data if key not in declared}}
     unknown = data.keys() - fields.keys()
     if unknown:
         raise TypeError(f"{cls.__name__} has no setting {', '.join(sorted(unknown))}")

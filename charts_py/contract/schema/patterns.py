@@ -22,6 +22,13 @@ QUANTITY: Final = r"^[0-9]+(\.[0-9]{1,3})?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$"
 
 SEMVER: Final = r"^(0|[1-9][0-9]*)\.(0|[1-9][0-9]*)\.(0|[1-9][0-9]*)(-[0-9A-Za-z.-]+)?$"
 
+CHART_VERSION: Final = r"^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?$"
+"""One version of a Helm chart. Helm treats any other text as a range."""
+
+CHART_NAME: Final = r"^[A-Za-z0-9][-A-Za-z0-9_.]*$"
+
+HELM_RELEASE: Final = r"^[a-z]([-a-z0-9]{0,51}[a-z0-9])?$"
+
 KUBERNETES: Final = r"^1\.(3[3-9]|[4-9][0-9])$"
 """A minor version of Kubernetes, from the first of `third_party.KUBERNETES_VERSIONS` onward."""
 

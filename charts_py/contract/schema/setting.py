@@ -15,6 +15,9 @@ from functools import cache
 from typing import Any, TypeVar, dataclass_transform
 
 _METADATA_KEY = "novacron"
+OTHER_KEYS = "NAME"
+"""The `key` of a field that maps each undeclared key of its class to that key's settings."""
+
 _ACRONYMS = {"url": "URL", "cidrs": "CIDRs"}
 
 _Settings = TypeVar("_Settings")
@@ -163,7 +166,9 @@ def to_plain_data(value: Any) -> Any:
         data = {}
         for name, key, info in declared_settings(type(value)):
             entry = getattr(value, name)
-            if entry is not None and entry != info.implied:
+            if key == OTHER_KEYS:
+                data.update(to_plain_data(entry))
+            elif entry is not None and entry != info.implied:
                 data[key] = to_plain_data(entry)
         return data
     if isinstance(value, Mapping):

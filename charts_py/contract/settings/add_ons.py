@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from charts_py.contract.schema.patterns import CHART_REPOSITORY, SEMVER
-from charts_py.contract.schema.setting import optional, setting
+from charts_py.contract.schema.patterns import CHART_NAME, CHART_REPOSITORY, CHART_VERSION, DNS_LABEL, SEMVER
+from charts_py.contract.schema.setting import OTHER_KEYS, optional, setting, setting_keys, settings_class
 from charts_py.contract.settings import conditions
 
 VALUES: Final = "values"
@@ -40,17 +40,30 @@ class AddOnSettings:
     )
 
 
+@settings_class
+class ChartAddOn(AddOnSettings):
+    """Installation settings of an add-on that is not built in."""
+
+    version: str = setting("Exact version of the chart.", pattern=CHART_VERSION)
+    repository: str = setting(
+        "URL of the Helm repository (`https://`) or OCI registry path (`oci://`) that serves the chart.",
+        pattern=CHART_REPOSITORY,
+    )
+    chart: str = setting("Name of the Helm chart.", pattern=CHART_NAME)
+    namespace: str | None = optional("Namespace of the Helm release.", "the add-on's name", pattern=DNS_LABEL)
+
+
 def _add_on(doc: str, *, needed_by: str) -> Any:
     return setting(
-        doc,
+        f"{doc} Needed by {needed_by}.",
         default_factory=AddOnSettings,
-        only_if=(conditions.MANAGED, conditions.add_on_installed(needed_by)),
+        only_if=(conditions.MANAGED, conditions.NOT_FROM_PROVIDER),
     )
 
 
 @dataclass(frozen=True, kw_only=True)
 class AddOns:
-    """Add-ons that Argo CD installs when the region's other settings need them."""
+    """Add-ons that Argo CD installs if the region lists them, or if its other settings need them."""
 
     metrics_server: AddOnSettings = _add_on(
         "metrics-server. Chart: `metrics-server`.", needed_by="the API's autoscaler"
@@ -98,7 +111,19 @@ class AddOns:
     redis_operator: AddOnSettings = _add_on(
         "Opstree Redis operator. Chart: `redis-operator`.", needed_by="`redis`"
     )
+    charts: Mapping[str, ChartAddOn] = setting(
+        "Any other Helm chart. The key is the name of the add-on and of its Helm release.",
+        default_factory=dict,
+        key=OTHER_KEYS,
+    )
 
+    def __getitem__(self, key: str) -> AddOnSettings:
+        """Return the settings of an add-on by its key in a fleet file."""
+        return getattr(self, BUILT_IN_FIELDS[key]) if key in BUILT_IN_FIELDS else self.charts[key]
+
+
+BUILT_IN_FIELDS: Final = {key: name for name, key in setting_keys(AddOns) if key != OTHER_KEYS}
+"""The field of each built-in add-on, by its key."""
 
 DEPENDENCIES: Final = {
     "barmanCloud": ("certManager", "cloudNativePg"),

@@ -121,15 +121,6 @@ MANAGED: Final = Condition(
     fix="Move the value to your own installation of the add-on",
     includes_default=True,
 )
-
-
-class AddOnInstalled(Condition):
-    """Its text differs between add-ons, but its test does not."""
-
-
-def add_on_installed(needed_by: str) -> Condition:
-    return AddOnInstalled(
-        text=f"the add-on is not built into the provider and is needed by {needed_by}",
-        fix="Enable that feature",
-        includes_default=True,
-    )
+NOT_FROM_PROVIDER: Final = Condition(
+    text="the provider's clusters do not include it", fix="", includes_default=True
+)

@@ -8,7 +8,7 @@ depends on come last, so that they cannot block the others.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
@@ -20,6 +20,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD, INSTALL
+from charts_py.contract.settings.add_ons import AddOnSettings
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.fleet.merge import deep_merge
 from charts_py.resources.argocd import comparison
@@ -28,12 +29,17 @@ from charts_py.resources.argocd.applications import (
     EMPTIED_SYNC_POLICY,
     SYNC_POLICY,
 )
-from charts_py.resources.argocd.deployed import Deployed
+from charts_py.resources.argocd.deployed import HUB, Deployed, DeployedApplication
 from charts_py.resources.argocd.layers import dependency_depths
-from charts_py.resources.argocd.projects import Destination, argocd_object, git_source
+from charts_py.resources.argocd.projects import Destination, Grants, argocd_object, git_source
 from charts_py.resources.prerequisites import availability
-from charts_py.resources.prerequisites.add_ons import ADD_ONS, AddOn
+from charts_py.resources.prerequisites.add_ons import ADD_ONS, BUILT_IN_RELEASES, AddOn
 from charts_py.resources.prerequisites.helm import COMMON_KINDS, Chart
+from charts_py.resources.prerequisites.region_add_ons import (
+    chart_dependencies,
+    cluster_add_ons,
+    region_add_ons,
+)
 
 WAVES_PER_REGION: Final = 10
 """The number of sync waves reserved for each region. It must exceed the longest chain of chart
@@ -73,15 +79,13 @@ def installed_add_ons(region: Region) -> dict[str, str]:
     return versions
 
 
-def _configured_add_ons(region: Region) -> Iterator[tuple[AddOn, Any]]:
+def _configured_add_ons(region: Region) -> Iterator[tuple[AddOn, AddOnSettings]]:
     """Yield each required add-on that Argo CD can install, with its settings under `addOns`."""
     if region.add_ons is None:
         return
-    for add_on in ADD_ONS:
-        if add_on.field is None or add_on.field in region.cloud.built_in_add_ons:
-            continue
-        if add_on.is_required(region):
-            yield add_on, getattr(region.add_ons, add_on.field)
+    for add_on in region_add_ons(region):
+        if add_on.key and add_on.field not in region.cloud.built_in_add_ons:
+            yield add_on, region.add_ons[add_on.key]
 
 
 def helm_releases(region: Region) -> Iterator[HelmRelease]:
@@ -98,24 +102,25 @@ def helm_releases(region: Region) -> Iterator[HelmRelease]:
                 f"{', '.join(unknown)}, which is not one of its charts; nest the values under one of: "
                 f"{', '.join(chart_names)}"
             )
-        for chart in add_on.charts if settings.managed else ():
-            prefix = "v" if chart.version.startswith("v") else ""
-            user_values = settings.values.get(chart.name, {})
-            defaults = deep_merge(
-                availability.default_values(chart.name, user_values), chart.values(region), keep_nulls=True
-            )
-            values = deep_merge(defaults, user_values, keep_nulls=True)
-            if _is_unset(values, chart.required_value):
-                setting = f"addOns.{add_on.key}.values.{chart.name}.{'.'.join(chart.required_value)}"
-                raise UserError(
-                    f"{region.path}: the {chart.name} chart needs a value that NovaCron cannot derive: set "
-                    f"{setting}"
-                )
-            yield HelmRelease(
-                chart=_from_repository(chart, settings.repository),
-                version=prefix + (settings.version or add_on.default_version),
-                values=values,
-            )
+        if settings.managed:
+            yield from (helm_release(region, add_on, chart, settings) for chart in add_on.charts)
+
+
+def helm_release(region: Region, add_on: AddOn, chart: Chart, settings: AddOnSettings) -> HelmRelease:
+    """Return one chart of an add-on with the user's settings applied."""
+    user_values = settings.values.get(chart.name, {})
+    availability_values = availability.default_values(chart.name, user_values) if add_on.field else {}
+    defaults = deep_merge(availability_values, chart.values(region), keep_nulls=True)
+    values = deep_merge(defaults, user_values, keep_nulls=True)
+    if _is_unset(values, chart.required_value):
+        setting = f"addOns.{add_on.key}.values.{chart.name}.{'.'.join(chart.required_value)}"
+        raise UserError(
+            f"{region.path}: the {chart.name} chart needs a value that NovaCron cannot derive: set {setting}"
+        )
+
+    prefix = "v" if chart.version.startswith("v") else ""
+    version = prefix + (settings.version or chart.version).removeprefix("v")
+    return HelmRelease(chart=_from_repository(chart, settings.repository), version=version, values=values)
 
 
 def _installed_charts(region: Region) -> list[Chart]:
@@ -155,14 +160,33 @@ def removed_charts(region: Region, destination: Destination, deployed: Deployed)
     A chart that the cluster still needs is never removed, because the user or another environment has taken
     it over.
     """
-    charts = []
-    for add_on in ADD_ONS:
-        for chart in add_on.charts:
-            application = deployed.add_ons.get(_application_name(region, chart))
-            is_installed = application is not None and application.destination == destination
-            if is_installed and not add_on.is_required_in_cluster(region):
-                charts.append(chart)
-    return charts
+    required = {chart.release_name for add_on in cluster_add_ons(region) for chart in add_on.charts}
+    prefix = names.region_application(region.environment, region.name, "")
+    namespaces = {}
+    for name, application in sorted(deployed.add_ons.items()):
+        if (
+            name.startswith(prefix)
+            and application.destination == destination
+            and _belongs_to(region, application)
+        ):
+            namespaces[name.removeprefix(prefix)] = application.namespace
+
+    # An emptied Application has no source, so only the release and its namespace are known.
+    releases = dict.fromkeys([*BUILT_IN_RELEASES, *namespaces])
+    return [
+        Chart(name=release, repository="", version="", namespace=namespaces[release])
+        for release in releases
+        if release in namespaces and release not in required
+    ]
+
+
+def _belongs_to(region: Region, application: DeployedApplication) -> bool:
+    """Check the labels, because the names of region `eu-west` also start with those of region `eu`."""
+    own_labels = mapping(application.definition and application.definition.manifest, "metadata", "labels")
+    return (own_labels.get(labels.ENVIRONMENT), own_labels.get(labels.REGION)) == (
+        region.environment,
+        region.name,
+    )
 
 
 def applications(
@@ -181,15 +205,11 @@ def applications(
     # A chart can depend on a chart of another environment, so all charts of a cluster share their waves.
     position = max((positions or {}).get(each.path, each.position) for each in (region, *region.neighbors))
     last_wave = (position + 1 if argocd.region_by_region else 1) * WAVES_PER_REGION - 1
-    releases = list(helm_releases(region))
-    charts = [release.chart for release in releases]
-    for neighbor in region.neighbors:
-        charts += _installed_charts(neighbor)
-    depths = dependent_depths(charts)
+    depths = _dependent_depths(region)
 
     result = []
-    for release in releases:
-        wave = last_wave - depths[release.chart.name]
+    for release in helm_releases(region):
+        wave = last_wave - depths.get(release.chart.release_name, 0)
         spec = _chart_spec(region, argocd, release, owned_namespaces)
         result.append(_application(region, argocd, destination, release.chart, wave, spec))
     for chart in removed_charts(region, destination, deployed or Deployed()):
@@ -207,61 +227,86 @@ def delete_hooks(application: Manifest | None) -> list[Manifest]:
     return hooks
 
 
-def dependent_depths(charts: Sequence[Chart]) -> dict[str, int]:
-    """Return, by chart name, the length of the longest chain of charts that depend on the chart.
+def _dependent_depths(region: Region) -> dict[str, int]:
+    """Return, by release name, the length of the longest chain of charts that depend on a chart.
 
     This is the number of sync waves that must follow the chart's wave.
     """
-    depths = dependency_depths([(required, chart.name) for chart in charts for required in chart.depends_on])
-    return {chart.name: depths.get(chart.name, 0) for chart in charts}
+    members = (region, *region.neighbors)
+    installed = {chart.release_name for member in members for chart in _installed_charts(member)}
+    pairs = [
+        (required, name) for name, required in chart_dependencies(region) if {name, required} <= installed
+    ]
+    depths = dependency_depths(pairs)
+    if max(depths.values(), default=0) >= WAVES_PER_REGION:
+        raise UserError(
+            f"{region.path}: more than {WAVES_PER_REGION} add-on charts depend on each other in a chain; "
+            "move the custom resources of one of them to your own manifests"
+        )
+    return depths
 
 
 def charts_project(
     argocd: ArgoCd, regions: Sequence[tuple[Destination, Region]], deployed: Deployed | None = None
 ) -> Manifest:
     """Return the AppProject that allows the repositories, namespaces and kinds of the add-on charts."""
-    charts: list[tuple[Destination, Chart]] = []
+    deployed = deployed or Deployed()
+    project = names.argocd_application(names.ADD_ONS)
+    grants = Grants()
     repositories: set[str] = set()
     for destination, region in regions:
         installed = _installed_charts(region)
-        removed = removed_charts(region, destination, deployed or Deployed())
-        charts += [(destination, chart) for chart in (*installed, *removed)]
+        removed = removed_charts(region, destination, deployed)
         repositories |= {chart.repository for chart in installed}
         if removed and argocd.repo_url:
             repositories.add(argocd.repo_url)
-    # Some charts also create roles in kube-system, for access to the API server's own settings.
-    targets = {
-        (destination, namespace)
-        for destination, chart in charts
-        for namespace in (chart.namespace, names.KUBE_NAMESPACE)
-    }
+
+        charts = (*installed, *removed)
+        for chart in charts:
+            grants |= _chart_grants(destination, chart)
+        # Argo CD prunes only what the project allows, and a user's chart may have had other objects.
+        if any(chart.release_name not in BUILT_IN_RELEASES for chart in charts):
+            instance = HUB if argocd.mode == "hub" else region.path
+            grants |= deployed.grants(instance, project).within([destination])
+
     spec = {
         "description": "Helm charts of the add-ons in NovaCron's clusters",
         "sourceRepos": sorted(repositories),
-        "destinations": [destination.manifest(namespace) for destination, namespace in sorted(targets)],
-        "clusterResourceWhitelist": _whitelist(cluster_scoped=True),
-        "namespaceResourceWhitelist": _whitelist(cluster_scoped=False),
+        "destinations": [
+            destination.manifest(namespace) for destination, namespace in sorted(grants.namespaces)
+        ],
+        "clusterResourceWhitelist": _whitelist(grants.kinds, cluster_scoped=True),
+        "namespaceResourceWhitelist": _whitelist(grants.kinds, cluster_scoped=False),
     }
-    return argocd_object(argocd, "AppProject", names.argocd_application(names.ADD_ONS), spec)
+    return argocd_object(argocd, "AppProject", project, spec)
 
 
-def allowed_kinds() -> set[tuple[str, str]]:
-    """Return the group and kind of everything that any chart creates.
+def _chart_grants(destination: Destination, chart: Chart) -> Grants:
+    # Some charts also create roles in kube-system, for access to the API server's own settings.
+    namespaces = (chart.namespace, names.KUBE_NAMESPACE, *chart.extra_namespaces)
+    return Grants(
+        kinds=_split_kinds(chart.extra_kinds),
+        namespaces=frozenset((destination, each) for each in namespaces),
+    )
 
-    Charts that are not installed are included, so that the project rarely changes.
+
+def _split_kinds(kinds: Iterable[str]) -> frozenset[tuple[str, str]]:
+    return frozenset((group, kind) for kind, _, group in (each.partition(".") for each in kinds))
+
+
+def _whitelist(needed: frozenset[tuple[str, str]], *, cluster_scoped: bool) -> list[dict[str, str]]:
+    """Allow the kinds of all built-in charts, so that the project rarely changes.
+
+    Any other kind is in both lists, because its scope can be unknown. The wrong entry allows nothing.
     """
     extra = (each for add_on in ADD_ONS for chart in add_on.charts for each in chart.extra_kinds)
-    split = (each.partition(".") for each in (*COMMON_KINDS, *extra))
-    return {(group, kind) for kind, _, group in split}
-
-
-def _whitelist(*, cluster_scoped: bool) -> list[dict[str, str]]:
-    kinds = sorted(each for each in allowed_kinds() if (each in CLUSTER_SCOPED) == cluster_scoped)
-    return [{"group": group, "kind": kind} for group, kind in kinds]
+    built_in = _split_kinds((*COMMON_KINDS, *extra))
+    kinds = {each for each in built_in if (each in CLUSTER_SCOPED) == cluster_scoped} | (needed - built_in)
+    return [{"group": group, "kind": kind} for group, kind in sorted(kinds)]
 
 
 def _application_name(region: Region, chart: Chart) -> str:
-    return names.region_application(region.environment, region.name, chart.release or chart.name)
+    return names.region_application(region.environment, region.name, chart.release_name)
 
 
 def _application(
@@ -332,14 +377,19 @@ def _chart_spec(
     if chart.has_privileged_pods(helm_release.values) and chart.namespace not in owned_namespaces:
         policy["managedNamespaceMetadata"] = {"labels": {"pod-security.kubernetes.io/enforce": "privileged"}}
     return {
-        "source": {
-            "repoURL": chart.repository,
-            "chart": chart.name,
-            "targetRevision": helm_release.version,
-            "helm": _helm_options(helm_release),
-        },
+        "source": chart_source(helm_release),
         "syncPolicy": policy,
         **({"ignoreDifferences": ignored} if ignored else {}),
+    }
+
+
+def chart_source(helm_release: HelmRelease) -> dict[str, Any]:
+    """Return the `source` of a chart's Application."""
+    return {
+        "repoURL": helm_release.chart.repository,
+        "chart": helm_release.chart.name,
+        "targetRevision": helm_release.version,
+        "helm": _helm_options(helm_release),
     }
 
 
@@ -349,7 +399,7 @@ def _helm_options(helm_release: HelmRelease) -> dict[str, Any]:
     Argo CD copies the source to the status with a merge patch, which drops nulls. With a null in
     `valuesObject`, the source would always seem new, and Argo CD would compare it again and again.
     """
-    options: dict[str, Any] = {"releaseName": helm_release.chart.release or helm_release.chart.name}
+    options: dict[str, Any] = {"releaseName": helm_release.chart.release_name}
     if values := _without_nulls(helm_release.values):
         options["valuesObject"] = values
     if paths := list(_null_paths(helm_release.values)):

@@ -1,13 +1,13 @@
 """Tests for the add-on charts that Argo CD installs."""
 
-from dataclasses import fields, replace
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 import yaml
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.settings.add_ons import AddOns, AddOnSettings
+from charts_py.contract.settings.add_ons import BUILT_IN_FIELDS, AddOns, AddOnSettings
 from charts_py.contract.settings.additions import PodAdditions, Pods
 from charts_py.contract.settings.databases import Postgresql
 from charts_py.contract.settings.delivery import ArgoCd
@@ -17,9 +17,9 @@ from charts_py.resources.argocd.add_ons import (
     WAVES_PER_REGION,
     applications,
     charts_project,
-    dependent_depths,
     helm_releases,
 )
+from charts_py.resources.argocd.layers import dependency_depths
 from charts_py.resources.argocd.projects import Destination
 from charts_py.resources.monitoring import gateway_metrics
 from charts_py.resources.prerequisites import availability
@@ -77,16 +77,20 @@ def test_unmanaged_and_cloud_provided_add_ons_are_not_installed():
 
 
 def test_chart_is_in_a_later_wave_than_its_dependencies():
-    chart_waves, charts_ = waves(REGION), [each.chart for each in helm_releases(REGION)]
-    pairs = {(need, chart.name) for chart in charts_ for need in chart.depends_on if need in chart_waves}
-    assert ("istiod", "gateway") in pairs
+    charts_, by_name = [each.chart for each in helm_releases(REGION)], waves(REGION)
+    chart_waves = {chart.release_name: by_name[chart.name] for chart in charts_}
+    pairs = {
+        (need, chart.release_name) for chart in charts_ for need in chart.depends_on if need in chart_waves
+    }
+    assert {("istio-base", "istiod"), ("istiod", "istio-gateway")} <= pairs
     assert [pair for pair in pairs if chart_waves[pair[0]] >= chart_waves[pair[1]]] == []
 
 
 def test_chart_dependencies_exist_and_fit_in_the_waves_of_one_region():
-    names = {chart.name for chart in CHARTS}
+    names = {chart.release_name for chart in CHARTS}
     assert {chart.name: unknown for chart in CHARTS if (unknown := {*chart.depends_on} - names)} == {}
-    assert max(dependent_depths(CHARTS).values()) < WAVES_PER_REGION
+    pairs = [(need, chart.release_name) for chart in CHARTS for need in chart.depends_on]
+    assert max(dependency_depths(pairs).values()) < WAVES_PER_REGION
 
 
 def test_next_region_uses_later_waves_unless_region_by_region_is_off():
@@ -113,7 +117,7 @@ def test_values_for_an_unknown_chart_are_rejected_with_the_valid_names():
         list(helm_releases(region))
 
 
-@pytest.mark.parametrize("field", [field.name for field in fields(AddOns)])
+@pytest.mark.parametrize("field", BUILT_IN_FIELDS.values())
 def test_every_setting_has_an_add_on_with_charts(field):
     entries = [each for each in ADD_ONS if each.field == field]
     assert len(entries) == 1, f'ADD_ONS in prerequisites/add_ons.py needs one entry with field="{field}"'
@@ -213,7 +217,7 @@ def test_istio_avoids_the_retired_repository_and_registry(provider):
     ],
 )
 def test_repository_setting_reaches_every_application_and_the_project(written, url):
-    mirrored = AddOns(**{field.name: AddOnSettings(repository=written) for field in fields(AddOns)})
+    mirrored = AddOns(**{name: AddOnSettings(repository=written) for name in BUILT_IN_FIELDS.values()})
     region = replace(REGION, add_ons=mirrored)
     assert {each["spec"]["source"]["repoURL"] for each in applications_by_chart(region).values()} == {url}
     assert charts_project(ARGOCD, [(Destination.named("eu"), region)])["spec"]["sourceRepos"] == [url]

@@ -6,6 +6,7 @@ import pytest
 
 from charts_py.contract import labels
 from charts_py.contract.argocd import order
+from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.objects import sync_wave
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
@@ -301,7 +302,12 @@ def test_project_for_argo_cd_3_2_has_no_names_in_its_whitelist_but_keeps_their_r
 @pytest.mark.parametrize(("version", "prunes"), [("3.3", False), (None, True)])
 def test_removed_add_on_is_pruned_automatically_only_if_argo_cd_asks_for_a_confirmation(version, prunes):
     name, cluster = "novacron-lab-us-velero", Destination.named("lab-us")
-    velero = DeployedApplication(name=name, instance=HUB, project="", destination=cluster, namespace="velero")
+    definition = ArgoApplication(
+        manifest={"metadata": {"labels": {labels.ENVIRONMENT: "lab", labels.REGION: "us"}}}
+    )
+    velero = DeployedApplication(
+        name=name, instance=HUB, project="", destination=cluster, namespace="velero", definition=definition
+    )
     generated = files([environment("lab", ["us"], version=version)], {}, Deployed(add_ons={name: velero}))
     (application,) = generated["applicationsets/add-ons/lab/us.yaml"]
     assert application["spec"]["syncPolicy"]["automated"]["prune"] == prunes

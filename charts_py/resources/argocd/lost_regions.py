@@ -35,7 +35,7 @@ def withdraw_dns_records(environments: Sequence[Environment], files: Iterable[Se
         owner = own_labels.get(labels.ENVIRONMENT), own_labels.get(labels.REGION)
         if owner in replaced and text(manifest, "spec", "source", "chart") == "external-dns":
             helm = manifest["spec"]["source"]["helm"]
-            helm["valuesObject"] = {**helm["valuesObject"], "annotationFilter": _MATCHES_NOTHING}
+            helm["valuesObject"] = {**mapping(helm, "valuesObject"), "annotationFilter": _MATCHES_NOTHING}
 
 
 def stop_waiting(environments: Sequence[Environment], files: Iterable[Sequence[Manifest]]) -> None:

@@ -18,8 +18,8 @@ from charts_py.contract.region import Region
 from charts_py.resources import workload_identity
 from charts_py.resources.external_secrets import REGISTRY_SECRET_TYPE
 from charts_py.resources.postgresql import archive as postgresql_archive
-from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from charts_py.resources.prerequisites.helm import Chart, Values
+from charts_py.resources.prerequisites.region_add_ons import region_add_ons
 
 _NAME_FIELDS: Final = ("existingSecret", "secretName", "envFromSecret", "configSecret", "extraSecretRef")
 _OBJECT_FIELDS: Final = ("secretKeyRef", "secretRef")
@@ -46,15 +46,15 @@ class _Reference:
 def add_on_secrets(region: Region, installed: Mapping[str, Values]) -> Iterator[ExternalObject]:
     """Yield the Secrets that the add-ons read, except those in `existing`.
 
-    `installed` has the final values of each chart that Argo CD installs. An add-on that the user installs
-    needs the same credentials, so NovaCron's own values stand in for the unknown ones.
+    `installed` has the final values of each release that Argo CD installs. An add-on that the user
+    installs needs the same credentials, so NovaCron's own values stand in for the unknown ones.
     """
     existing = {ObjectId.read(each) for each in region.existing}
     secrets: list[ExternalObject] = []
-    for add_on in ADD_ONS:
-        for chart in add_on.charts if add_on.is_required(region) else ():
-            if chart.name in installed:
-                values, owner = installed[chart.name], f"you, for the {chart.name} chart"
+    for add_on in region_add_ons(region):
+        for chart in add_on.charts:
+            if chart.release_name in installed:
+                values, owner = installed[chart.release_name], f"you, for the {chart.name} chart"
             else:
                 values, owner = chart.values(region), f"you, unless your {add_on.name} has other credentials"
             secrets += _secrets(chart, _references(chart, values), owner)

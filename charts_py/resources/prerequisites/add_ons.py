@@ -47,7 +47,7 @@ class AddOn:
     """Installation instructions, or the required settings that differ from the defaults."""
     owner: str = YOU
     field: str | None = None
-    """The add-on's field in `contract.settings.add_ons`, if Argo CD can install it."""
+    """The add-on's field in `contract.settings.add_ons`, if it is built in and has charts."""
     charts: tuple[Chart, ...] = ()
     """The charts that Argo CD installs, in order."""
     part_of: str | None = None
@@ -58,21 +58,19 @@ class AddOn:
     @property
     def key(self) -> str | None:
         """The add-on's key under `addOns` in a fleet file."""
-        return None if self.field is None else dict(setting_keys(AddOns))[self.field]
+        if self.field is not None:
+            return dict(setting_keys(AddOns))[self.field]
+        return self.name if self.charts else None
 
     @property
     def default_version(self) -> str:
         return self.charts[0].version.removeprefix("v")
 
-    def is_required(self, region: Region) -> bool:
-        """Return whether the region's runtime needs the add-on, or a region without the runtime lists it."""
-        if region.runtime:
-            return self.runtime_needs(region)
-        return self.key in region.listed_add_ons
+    def is_needed_by_runtime(self, region: Region) -> bool:
+        return region.runtime and self.runtime_needs(region)
 
-    def is_required_in_cluster(self, region: Region) -> bool:
-        """Return whether the region or another environment in its cluster requires the add-on."""
-        return any(map(self.is_required, (region, *region.neighbors)))
+    def is_required(self, region: Region) -> bool:
+        return self.key in region.listed_add_ons or self.is_needed_by_runtime(region)
 
 
 def _apis(version: str) -> Callable[[Region], tuple[str, ...]]:
@@ -248,9 +246,9 @@ ADD_ONS: Final = (
         field="istio",
         charts=(
             helm.istio("base", lambda _: helm.FAIL_CLOSED),
-            helm.istio("cni", helm.istio_cni, depends_on=("base",)),
+            helm.istio("cni", helm.istio_cni, depends_on=("istio-base",)),
             # Both charts have autoscalers, which are healthy only if metrics are available.
-            helm.istio("istiod", helm.istiod, depends_on=("base", "cni", "metrics-server")),
+            helm.istio("istiod", helm.istiod, depends_on=("istio-base", "istio-cni", "metrics-server")),
             helm.istio("gateway", helm.gateway, depends_on=("istiod", "metrics-server")),
         ),
     ),
@@ -270,7 +268,7 @@ ADD_ONS: Final = (
                 "https://kubernetes-sigs.github.io/external-dns/",
                 "1.21.1",
                 "external-dns",
-                depends_on=("base",),
+                depends_on=("istio-base",),
                 required_value=("provider", "name"),
                 values=helm.external_dns,
             ),
@@ -455,4 +453,6 @@ ADD_ONS: Final = (
         ),
     ),
 )
-"""All add-ons, in installation order."""
+"""The built-in add-ons, in installation order."""
+
+BUILT_IN_RELEASES: Final = {chart.release_name: add_on for add_on in ADD_ONS for chart in add_on.charts}

@@ -43,9 +43,11 @@ class Chart:
     release: str | None = None
     """The release name, if the chart's name is too generic."""
     depends_on: tuple[str, ...] = ()
-    """The names of the charts that must be healthy before this one can become healthy."""
+    """The release names of the charts that must be healthy before this one can become healthy."""
     extra_kinds: tuple[str, ...] = ()
     """The kinds that the chart creates in addition to `COMMON_KINDS`, as `Kind.group`."""
+    extra_namespaces: tuple[str, ...] = ()
+    """The other namespaces in which the chart creates objects. Any chart may use `kube-system`."""
     ignore_differences: tuple[Mapping[str, Any], ...] = ()
     """Argo CD `ignoreDifferences` entries that keep the live values of fields that every render changes."""
     required_value: tuple[str, ...] = ()
@@ -53,6 +55,11 @@ class Chart:
     values: Callable[[Region], Values] = lambda _: {}
     has_privileged_pods: Callable[[Values], bool] = lambda _: False
     """Returns whether these values create pods that the `baseline` Pod Security level rejects."""
+
+    @property
+    def release_name(self) -> str:
+        """The name that identifies the chart in a cluster. Several add-ons can have the same chart."""
+        return self.release or self.name
 
 
 _GRAFANA: Final = "kube-prometheus-stack-grafana"

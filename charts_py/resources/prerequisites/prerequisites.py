@@ -12,14 +12,15 @@ from urllib.parse import quote, unquote
 
 from charts_py.contract import labels, names
 from charts_py.contract.access.certificates import OPERATOR
-from charts_py.contract.accessors import mappings, text, walk
+from charts_py.contract.accessors import mapping, mappings, text, walk
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.region import Region
 from charts_py.resources.prerequisites import cluster_traits
-from charts_py.resources.prerequisites.add_ons import ADD_ONS, PROVIDER, YOU
+from charts_py.resources.prerequisites.add_ons import PROVIDER, YOU
 from charts_py.resources.prerequisites.cluster_traits import NODES_PATH as NODES_PATH
 from charts_py.resources.prerequisites.cluster_traits import VERSION_PATH as VERSION_PATH
 from charts_py.resources.prerequisites.externals import externals
+from charts_py.resources.prerequisites.region_add_ons import region_add_ons
 
 CILIUM_PATH: Final = f"/api/v1/namespaces/{names.DNS_NAMESPACE}/configmaps/cilium-config"
 API_SERVERS_PATH: Final = (
@@ -81,7 +82,7 @@ class Prerequisite:
 
 def required_paths(region: Region) -> tuple[str, ...]:
     """Return the API paths whose responses `check_prerequisites` needs."""
-    add_on_paths = [path for each in ADD_ONS if each.is_required(region) for path in each.paths(region)]
+    add_on_paths = [path for each in region_add_ons(region) for path in each.paths(region)]
     objects = [api_path(each) for each in required_externals(region)]
     paths = (*cluster_traits.PATHS, CILIUM_PATH, API_SERVERS_PATH, REGIONS_PATH, *add_on_paths, *objects)
     return tuple(dict.fromkeys(paths))
@@ -100,6 +101,8 @@ def check_prerequisites(
     cilium_config = responses[CILIUM_PATH]
     if region.runtime and isinstance(cilium_config, Mapping):
         yield _check_cilium(cilium_config, responses[API_SERVERS_PATH], responses[NODES_PATH])
+    if region.add_ons is not None and "istio" in managed and cluster_traits.is_k3s(responses):
+        yield _check_istio_on_k3s(region.add_ons.istio.values.get("cni", {}))
     live_regions = mappings(responses[REGIONS_PATH], "items")
     yield from _check_other_regions(region, live_regions)
 
@@ -113,11 +116,11 @@ def _check_add_ons(
     region: Region, responses: Mapping[str, LookupResult], upcoming: Collection[str]
 ) -> Iterator[Prerequisite]:
     is_auto_mode = cluster_traits.is_eks_auto_mode(responses)
-    for add_on in ADD_ONS:
-        if not add_on.is_required(region) or (is_auto_mode and add_on.in_eks_auto_mode):
+    for add_on in region_add_ons(region):
+        if is_auto_mode and add_on.in_eks_auto_mode:
             continue
         advice = "install it, or let Argo CD sync the add-ons"
-        if region.runtime:
+        if add_on.is_needed_by_runtime(region):
             by_argocd = ", or set `addOns: {}`" if add_on.key and region.add_ons is None else ""
             advice = f"install it ({add_on.install}){by_argocd}. {add_on.if_missing}"
         of_add_on = {path: responses[path] for path in add_on.paths(region)}
@@ -128,7 +131,7 @@ def _check_add_ons(
 def _check_externals(
     region: Region, responses: Mapping[str, LookupResult], upcoming: Collection[str]
 ) -> Iterator[Prerequisite]:
-    charts = [chart for add_on in ADD_ONS if add_on.key in upcoming for chart in add_on.charts]
+    charts = [chart for add_on in region_add_ons(region) if add_on.key in upcoming for chart in add_on.charts]
     chart_namespaces = {chart.namespace for chart in charts} - {names.KUBE_NAMESPACE}
     for item in required_externals(region):
         is_coredns = (item.namespace, item.name) == (names.DNS_NAMESPACE, "coredns")
@@ -256,6 +259,19 @@ def _check_other_regions(region: Region, live_regions: Sequence[Mapping[str, Any
             advice=f"{region.path} would take over that region's objects. This is expected if you renamed "
             "the region; otherwise set a different `cluster` in the fleet file",
         )
+
+
+def _check_istio_on_k3s(cni_values: Mapping[str, Any]) -> Prerequisite:
+    """k3s reads CNI plugins from its own directories."""
+    has_directories = any("cniBinDir" in each for each in (cni_values, mapping(cni_values, "cni")))
+    ok = has_directories or bool(text(cni_values, "global", "platform"))
+    return Prerequisite(
+        name="Istio on k3s",
+        found="yes" if ok else "the CNI plugin would be installed where k3s does not read it",
+        ok=ok,
+        owner=YOU,
+        advice="set `addOns: {istio: {values: {cni: {global: {platform: k3s}}}}}`",
+    )
 
 
 def _check_cilium(config: Mapping[str, Any], slices: LookupResult, nodes: LookupResult) -> Prerequisite:

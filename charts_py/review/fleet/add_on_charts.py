@@ -6,18 +6,17 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 
-from charts_py.contract.accessors import identify, text
-from charts_py.contract.argocd import objects as argo
+from charts_py.contract.accessors import text
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.waivers import find_waiver, utc_today
-from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
 from charts_py.fleet.raw_file import RawFleetFile, kubernetes_version
+from charts_py.generated_files.chart_objects import RenderedChart, chart_request, render_chart
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.inputs.git import find_git_root
 from charts_py.renderers.cache import Cache
@@ -36,14 +35,8 @@ from charts_py.review.rules.applications import broken_source_risk, repaired_sou
 from charts_py.review.sync import ChangedObject, Fate, review_pairs
 from charts_py.review.unused_inputs.check import UnusedInputs, find_unused_inputs
 from charts_py.review.unused_inputs.model import SourceChange, SourceVersion
-from charts_py.validation.schemas.served_apis import ADD_ON_PROJECTS, kind_apis
 
 _FETCH_ADVICE: Final = "To include them, run novacron diff --fetch."
-
-
-class _RenderedChart(NamedTuple):
-    objects: dict[ObjectId, Manifest]
-    rendering: Rendering
 
 
 def review_charts(
@@ -88,7 +81,7 @@ class _ChartReviewer:
         self._verdicts = verdicts
         self._fetch = fetch
 
-        self._renderings: Once[_RenderedChart] = Once()
+        self._renderings: Once[RenderedChart] = Once()
         self._value_checks: Once[UnusedInputs] = Once()
 
         self._old: list[ClusterObject] = []
@@ -142,7 +135,7 @@ class _ChartReviewer:
             notes=list(self._notes()),
         )
 
-    def _objects_of(self, application: Manifest | None, kubernetes: str) -> _RenderedChart:
+    def _objects_of(self, application: Manifest | None, kubernetes: str) -> RenderedChart:
         key = repr((chart_of(application), kubernetes))
         return self._renderings.get(key, partial(_render, self._repository, application, kubernetes))
 
@@ -233,26 +226,9 @@ def _request(application: Manifest | None, kubernetes: str) -> Request | None:
     chart = chart_of(application)
     if chart is None:
         return None
-    return Request(
-        settings=chart.source,
-        application=text(application, "metadata", "name"),
-        namespace=chart.namespace,
-        kube_version=f"{kubernetes}.0",
-        api_versions=kind_apis(kubernetes, ADD_ON_PROJECTS),
-    )
+    return chart_request(chart.source, text(application, "metadata", "name"), chart.namespace, kubernetes)
 
 
-def _render(repository: Repository, application: Manifest | None, kubernetes: str) -> _RenderedChart:
+def _render(repository: Repository, application: Manifest | None, kubernetes: str) -> RenderedChart:
     request = _request(application, kubernetes)
-    if request is None:
-        return _RenderedChart({}, Rendering(objects=()))
-    rendering = repository.render(request)
-    manifests = [each.manifest for each in rendering.objects]
-    cluster_scoped = cluster_scoped_kinds(manifests)
-    placed = [
-        apply_default_namespace(each, request.namespace, cluster_scoped)
-        for each in manifests
-        if identify(each)
-    ]
-    objects = {ObjectId.of(manifest): manifest for manifest in placed if not argo.is_skipped(manifest)}
-    return _RenderedChart(objects, rendering)
+    return RenderedChart({}, Rendering(objects=())) if request is None else render_chart(repository, request)

@@ -68,6 +68,11 @@ class _KubernetesVersions(NamedTuple):
         old, new = self.old(name.environment), self.new(name.environment)
         return _Versions(kubernetes_version(old, name.region), kubernetes_version(new, name.region))
 
+    def had_region(self, name: RegionName) -> bool:
+        return any(
+            text(each, "name") == name.region for each in mappings(self.old(name.environment), "regions")
+        )
+
     def change_in(self, path: str) -> bool:
         """Return whether `path` is a fleet file that changes the version of a region with add-ons."""
         if path.rpartition("/")[0] != "fleet":
@@ -115,10 +120,24 @@ def _checked(verdict: Verdict, kubernetes: _KubernetesVersions) -> Verdict:
         return verdict
 
     region = region_of(verdict.new)
-    risks = list(_risks(text(verdict.new, "spec", "source", "chart"), versions, kubernetes.of(region)))
+    # The rules are those of the built-in charts. A user's chart can have the same name, but not its release.
+    release = text(verdict.new, "spec", "source", "helm", "releaseName")
+    risks = list(_risks(release, versions, kubernetes.of(region)))
+    if not versions.old and kubernetes.had_region(region):
+        risks.append(_installation(verdict.new, versions.new))
     if risks or (versions.old and versions.differ):
         verdict = replace(verdict, clusters=("/".join(region),) * len(verdict.clusters))
     return verdict.with_risks(risks)
+
+
+def _installation(application: Manifest, version: str) -> Finding:
+    chart = text(application, "spec", "source", "chart")
+    namespace = text(application, "spec", "destination", "namespace")
+    return Finding(
+        RiskRule.ADD_ON_INSTALLED,
+        f"Argo CD starts to install the chart {chart} {version} in the namespace {namespace}",
+        "if the cluster already has it, set `managed: false`; if you do not need it, remove it from addOns",
+    )
 
 
 def _risks(chart: str, versions: _Versions, kubernetes: _Versions) -> Iterator[Finding]:

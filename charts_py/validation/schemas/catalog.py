@@ -75,16 +75,23 @@ def supplied_schemas(crds: Iterable[tuple[Path, Manifest]]) -> dict[GroupVersion
     files: dict[GroupVersionKind, Path] = {}
     for file, crd in crds:
         try:
-            versions = schemas_from_crd(crd)
+            versions = scoped_schemas(crd)
         except SchemaError as error:
             raise UserError(f"{file}: {error}") from error
         for gvk, schema in versions.items():
-            if crd["spec"].get("scope") == "Namespaced":
-                schema["properties"]["metadata"]["required"] = ["namespace"]
             if schemas.setdefault(gvk, schema) != schema:
                 raise UserError(f"{file}: {files[gvk]} has a different CRD for {gvk}; remove one of the two")
             files.setdefault(gvk, file)
     return schemas
+
+
+def scoped_schemas(crd: Manifest) -> Mapping[GroupVersionKind, Schema]:
+    """Return the schemas of a CRD that is not among the manifests, so that no rule knows its scope."""
+    versions = schemas_from_crd(crd)
+    if crd["spec"].get("scope") == "Namespaced":
+        for schema in versions.values():
+            schema["properties"]["metadata"]["required"] = ["namespace"]
+    return versions
 
 
 def _read_schema(file: Path) -> Schema:

@@ -47,22 +47,30 @@ class SchemaCheck:
         """The group and kind of each cluster-scoped custom resource whose CRD is in `schemas/`."""
         self._catalogs: dict[str, Catalog] = {}
         self._crd_cache: dict[bytes, tuple[Mapping[GroupVersionKind, Schema], str]] = {}
+        self._add_on_cache: dict[bytes, Mapping[GroupVersionKind, Schema]] = {}
         self._validators: dict[tuple[str, GroupVersionKind, int], Validator | None] = {}
         self._problems: dict[tuple[bytes, int], tuple[Finding, ...]] = {}
 
     def run(
-        self, cluster: str, kubernetes: str, manifests: Iterable[Manifest], schema_name: str = ""
+        self,
+        cluster: str,
+        kubernetes: str,
+        manifests: Iterable[Manifest],
+        schema_name: str = "",
+        *,
+        add_on_crds: Iterable[Manifest] = (),
     ) -> list[Finding]:
         """Validate the objects of `cluster`, which is `<environment>/<region>` or `argocd`.
 
         `kubernetes` is the cluster's version, such as 1.37 or 1.37.2. `schema_name` replaces the kind in
-        messages.
+        messages. `add_on_crds` supply schemas, and are not validated themselves.
 
         Raises:
             SchemaError: A schema cannot be read. An invalid object never raises an exception.
         """
         objects = [(_kind(each["apiVersion"], each["kind"]), each, encode(each)) for each in manifests]
         installed, crd_errors = self._installed_schemas(manifest for _, manifest, _ in objects)
+        installed = {**self._add_on_schemas(add_on_crds), **installed}
         findings = [
             Finding(RULE, reason, cluster=cluster, object=ObjectId.of(crd)) for crd, reason in crd_errors
         ]
@@ -124,6 +132,18 @@ class SchemaCheck:
                 schema = validator.schema
                 result[position] = nulls.drop_unset_nulls(manifest, schema, schema.get("definitions", {}))
         return tuple(result)
+
+    def _add_on_schemas(self, crds: Iterable[Manifest]) -> dict[GroupVersionKind, Schema]:
+        """An invalid CRD supplies no schema. The user cannot fix a chart, but can use `schemas/`."""
+        schemas: dict[GroupVersionKind, Schema] = {}
+        for crd in crds:
+            if (text := encode(crd)) not in self._add_on_cache:
+                try:
+                    self._add_on_cache[text] = catalog.scoped_schemas(crd)
+                except SchemaError:
+                    self._add_on_cache[text] = {}
+            schemas |= self._add_on_cache[text]
+        return schemas
 
     def _installed_schemas(
         self, manifests: Iterable[Manifest]

@@ -8,9 +8,11 @@ from functools import cache
 from itertools import chain
 from typing import Final
 
-from charts_py.contract.manifest import ObjectId
+from charts_py.contract.accessors import mappings, text
+from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.resources.prerequisites.add_ons import ADD_ONS
+from charts_py.resources.prerequisites.region_add_ons import add_on_crds, cluster_add_ons
 from charts_py.validation.schemas import bundled
 from charts_py.validation.schemas.catalog import CoreSchemas
 from charts_py.validation.schemas.releases import read_lock
@@ -25,10 +27,10 @@ _API_PATH: Final = re.compile(r"/apis/([^/]+/[^/]+)")
 
 def served_apis(region: Region) -> list[str]:
     """Return each API as `GROUP/VERSION` and as `GROUP/VERSION/KIND`, as Helm's `Capabilities` lists them."""
-    projects, apis = [], set()
-    for add_on in ADD_ONS:
+    projects, apis = [], crd_apis(add_on_crds(region))
+    for add_on in cluster_add_ons(region):
         # An add-on without paths runs outside the region's cluster.
-        paths = add_on.paths(region) if add_on.is_required_in_cluster(region) else ()
+        paths = add_on.paths(region)
         if paths and add_on.project is not None:
             projects.append(add_on.project)
         for path in paths:
@@ -48,6 +50,17 @@ def kind_apis(kubernetes: str, projects: Iterable[str] = ()) -> list[str]:
         api_version, kind = entry.split()
         apis |= {api_version, f"{api_version}/{kind}"}
     return sorted(apis)
+
+
+def crd_apis(crds: Iterable[Manifest]) -> set[str]:
+    """Return the APIs that CRDs serve, in the same format."""
+    apis = set()
+    for crd in crds:
+        for version in mappings(crd, "spec", "versions"):
+            if version.get("served"):
+                api_version = f"{text(crd, 'spec', 'group')}/{text(version, 'name')}"
+                apis |= {api_version, f"{api_version}/{text(crd, 'spec', 'names', 'kind')}"}
+    return apis
 
 
 def _existing_apis(region: Region) -> Iterator[str]:

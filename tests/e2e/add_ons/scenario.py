@@ -1,15 +1,19 @@
 """Deploy a region to three new clusters in turn, and let its add-ons arrive late and in a random order.
 
+The first cluster also gets a chart that is not built in, which is then upgraded and removed.
+
 Argo CD only polls: the scenario never syncs or refreshes an Application. The first `--seed` sets the orders.
 """
 
 from __future__ import annotations
 
 import base64
+import json
 import random
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
+from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -25,6 +29,7 @@ from tests.e2e.add_ons.charts import CHART_LABEL, chart_files
 from tests.e2e.add_ons.controllers import INJECTED, Controllers, admit
 from tests.e2e.history.clusters import load_argo_crds, new_repository
 from tests.e2e.region_scenario import Suite
+from tests.fakes import scaler_chart
 from tests.fakes.source_repositories import write
 from tests.fakes.source_server import serve_sources
 from tests.harness import argo
@@ -40,6 +45,7 @@ from tests.repository import Repository
 
 _REGION: Final = "east"
 _CORE: Final = names.region_application("lab", _REGION, "core")
+_SCALER: Final = names.region_application("lab", _REGION, scaler_chart.NAME)
 _ADD_ONS: Final = [each for each in ADD_ONS if each.key in ("certManager", "istio", "prometheus", "velero")]
 _CHARTS: Final = [chart for add_on in _ADD_ONS for chart in add_on.charts]
 
@@ -49,7 +55,7 @@ def run_add_ons(suite: Suite, report: Report) -> None:
     report.simulated["Kubelet"] = "a pod becomes Ready when it has its image and its Secrets"
     with suite.supervisor.scope(), ExitStack() as stack:
         scenario = _LateAddOns(suite, stack)
-        first = "add-ons: a new Argo CD installs charts that are published late"
+        first = "add-ons: a new Argo CD installs charts that are published late, and a user's chart"
         report.step(first, scenario.install)
         report.step("add-ons: self-heal reinstalls them in a new cluster", scenario.reinstall, needs=first)
         report.step("add-ons: an administrator installs them late", scenario.install_manually, needs=first)
@@ -84,6 +90,64 @@ class _LateAddOns:
                 self._pull(chart)
             self._start_cert_manager()
             self._check_convergence()
+            self._install_and_remove_users_chart()
+
+    def _install_and_remove_users_chart(self) -> None:
+        for version in ("1.0.0", "1.1.0"):
+            self._server.add_chart(scaler_chart.chart_files(version))
+        scaler = {"chart": scaler_chart.NAME, "repository": f"{self._server.url}/charts", "version": "1.0.0"}
+        custom_resource = self._git.work / "fleet/manifests/lab/scaled.yaml"
+
+        def live(api: str, plural: str) -> list[Object]:
+            items = self._controllers.items(api, plural)
+            return [each for each in items if each["metadata"]["name"] == scaler_chart.NAME]
+
+        def merge_and_wait(description: str, settings: Object | None, condition: Callable[[], bool]) -> None:
+            self._merge(managed=True, recovering=True, scaler=settings)
+            self._wait(description, condition)
+
+        # The chart has kinds and a namespace that the AppProject allows for no built-in chart.
+        write(
+            custom_resource.parent,
+            {custom_resource.name: json.dumps(scaler_chart.custom_resource(names.NAMESPACE))},
+        )
+        merge_and_wait(
+            "the user's chart and its custom resource are synced",
+            {**scaler, "values": {scaler_chart.NAME: {"watched": "default"}}},
+            lambda: bool(live("/api/v1", "limitranges")) and not self._pending(),
+        )
+        check_equal(
+            "custom resources",
+            1,
+            len(self._controllers.items("/apis/scaler.example.com/v1", "scaledobjects")),
+        )
+
+        custom_resource.unlink()
+        merge_and_wait(
+            "the upgrade prunes a kind that the chart no longer has",
+            {**scaler, "version": "1.1.0"},
+            lambda: not live("/api/v1", "limitranges") and not self._pending(),
+        )
+        check_equal("the upgraded image", True, "scaler:1.1.0" in str(live("/apis/apps/v1", "deployments")))
+
+        merge_and_wait(
+            "the removal waits for a confirmation",
+            None,
+            lambda: (
+                "pruning confirmation"
+                in text(self._applications()[_SCALER], "status", "operationState", "message")
+            ),
+        )
+        check_equal("Deployments before the confirmation", 1, len(live("/apis/apps/v1", "deployments")))
+        approval = f"argocd.argoproj.io/deletion-approved={datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"
+        self._hub.kubectl("annotate", "application", _SCALER, "-n", argo.NAMESPACE, approval)
+        self._wait(
+            "the chart's objects are pruned",
+            lambda: (
+                not (live("/apis/apps/v1", "deployments") or live("/apis/node.k8s.io/v1", "runtimeclasses"))
+            ),
+        )
+        self._check_convergence()
 
     def reinstall(self) -> None:
         with self._new_cluster("second"):
@@ -115,7 +179,7 @@ class _LateAddOns:
             self._start_cert_manager()
             self._check_convergence()
 
-    def _merge(self, *, managed: bool, recovering: bool) -> None:
+    def _merge(self, *, managed: bool, recovering: bool, scaler: Object | None = None) -> None:
         fleet = yaml.safe_load(Path(__file__).with_name("fleet.yaml").read_text())
         fleet["argocd"]["repoURL"] = self._git.url
         (region,) = fleet["regions"]
@@ -125,6 +189,8 @@ class _LateAddOns:
             region["addOns"] = {
                 add_on.key: {"repository": f"{self._server.url}/charts"} for add_on in _ADD_ONS
             }
+        if scaler is not None:
+            region["addOns"][scaler_chart.NAME] = scaler
 
         write(self._git.work, {"fleet/lab.yaml": yaml.safe_dump(fleet)})
         self._repository.synth()

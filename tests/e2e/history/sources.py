@@ -183,11 +183,9 @@ def _runtime_settings(fleet: Fleet, setup: Setup, charts_url: str) -> Object:
     if FEDERATION in fleet.features:
         defaults["federation"] = {"karmada": KARMADA}
     if ADD_ON in (*setup.features, *setup.toggles):
-        defaults["addOns"] = {
-            "metricsServer": {"managed": False},
-            "prometheus": {"managed": False},
-            "verticalPodAutoscaler": {"repository": charts_url},
-        }
+        defaults["addOns"] = {"metricsServer": {"managed": False}, "prometheus": {"managed": False}}
+        if ADD_ON in fleet.features:
+            defaults["addOns"]["verticalPodAutoscaler"] = {"repository": charts_url}
     return defaults
 
 

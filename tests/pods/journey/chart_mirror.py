@@ -40,10 +40,9 @@ class ChartMirror:
     kubeconfig: Path
     """Even a dry run of `velero install` needs a kubeconfig."""
 
-    def fleet_settings(self) -> Object:
-        """Return the value of `addOns` that selects this mirror."""
-        keys = ("prometheus", "velero", "certManager")
-        return {key: {"repository": f"{self.server.url}/charts"} for key in keys}
+    def fleet_settings(self, add_on: str) -> Object:
+        """Return the settings that install an add-on from this mirror."""
+        return {"defaults": {"addOns": {add_on: {"repository": f"{self.server.url}/charts"}}}}
 
     def publish(self, application: Object) -> None:
         """Publish the chart that a generated Application installs."""

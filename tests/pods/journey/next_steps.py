@@ -30,7 +30,7 @@ def enable_monitoring(journey: Journey) -> None:
     cluster = journey.lab.cluster
     with images.loading(cluster.nodes, chart_mirror.write_images(journey.lab.directory)):
         provider.add_prometheus_volumes(cluster)
-    journey.configure({"argocd": {"soak": "1s"}, "defaults": {"addOns": journey.mirror.fleet_settings()}})
+    journey.configure({"argocd": {"soak": "1s"}, **journey.mirror.fleet_settings("prometheus")})
 
     journey.follow(SECOND_PAGE, "dashboards: {}")
     journey.merge(new_chart="kube-prometheus-stack")
@@ -49,6 +49,7 @@ def enable_backups(journey: Journey) -> None:
     apply_crds(journey.kubectl, lab.crds.in_groups({provider.SNAPSHOT_GROUP}))
 
     journey.follow(SECOND_PAGE, f"{REGION} create namespace velero")
+    journey.configure(journey.mirror.fleet_settings("velero"))
     journey.merge(new_chart="velero")
     journey.wait_for_rollout()
 
@@ -62,6 +63,7 @@ def back_up_and_restore(journey: Journey) -> None:
 def switch_ca(journey: Journey) -> None:
     journey.follow(SECOND_PAGE, "openssl")
     journey.follow(SECOND_PAGE, "certificates: cert-manager")
+    journey.configure(journey.mirror.fleet_settings("certManager"))
     journey.merge(new_chart="cert-manager")
     journey.follow(SECOND_PAGE, f"{REGION} create secret tls")
     journey.follow(SECOND_PAGE, "delete secret")

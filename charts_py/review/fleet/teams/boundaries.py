@@ -10,7 +10,7 @@ from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.repository import path_in_region
+from charts_py.contract.repository import ARGOCD, path_in_region
 from charts_py.generated_files.argocd_files import instance_of
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile
@@ -30,6 +30,7 @@ class TeamBoundaries:
         self._files_in_git = files_in_git
         self._lookup = lookup
         self._before, self._after = destinations.before.deployed, destinations.after.deployed
+        self._add_on_namespaces = cache(self._read_add_on_namespaces)
         self._cluster_routes = cache(cluster_routes)
         self._objects_in = cache(self._read_identities)
 
@@ -46,7 +47,11 @@ class TeamBoundaries:
         others = [grants.namespace_names for other, grants in teams.items() if other != name]
         boundary = Boundary(
             granted=granted,
-            configured_namespaces={review.object.namespace, *self._monitoring_namespaces},
+            configured_namespaces={
+                review.object.namespace,
+                *self._monitoring_namespaces,
+                *self._add_on_namespaces(instance_of(path)),
+            },
             other_teams_namespaces=set().union(*others),
         )
 
@@ -69,6 +74,13 @@ class TeamBoundaries:
         others = {identity: routes for identity, routes in served.items() if identity not in own}
         risks = tuple(shared_route_risks(added, others))
         return risks if directory in self._edited_directories else _as_warnings(risks)
+
+    def _read_add_on_namespaces(self, instance: str) -> set[str]:
+        directory = f"{ARGOCD}/{instance or 'applicationsets'}/{names.ADD_ONS}"
+        charts = [
+            each for each in self._lookup.in_directory(directory) if text(each, "spec", "source", "chart")
+        ]
+        return {text(each, "spec", "destination", "namespace") for each in charts}
 
     def _read_identities(self, directory: str) -> set[ObjectId]:
         return set(map(ObjectId.of, self._lookup.in_directory(directory)))
