@@ -24,6 +24,8 @@ _UNICODE_SPACE = re.compile(rf"""(?:[^"'#\s]|[ \t]|"[^"]*"|'[^']*')*([{UNICODE_S
 character.
 """
 
+_URL_LOGIN = re.compile(r"((?:https?|oci)://)([^\s/@]{1,1000})@")
+
 _MAX_SEARCHED_COLUMNS = 1000
 """How much of a line is searched for Unicode spaces. A one-megabyte line can have thousands of problems."""
 
@@ -75,7 +77,7 @@ def with_excerpt(problem: Finding) -> str:
         return headline(problem)
     column = problem.location.column
     start = max(0, column - 1 - _MAX_SHOWN_COLUMNS // 2)
-    line = printable(problem.excerpt[start : start + _MAX_SHOWN_COLUMNS]).rstrip()
+    line = printable(_without_logins(problem.excerpt)[start : start + _MAX_SHOWN_COLUMNS]).rstrip()
     return f"{headline(problem)}\n    {line}\n    {' ' * (column - 1 - start)}^"
 
 
@@ -175,8 +177,14 @@ def format_path(path: KeyPath) -> str:
 
 def quoted(text: str) -> str:
     """Return `text` in double quotes on one line, truncated if it is long."""
+    text = _without_logins(text)
     truncated = text if len(text) <= _MAX_QUOTED_LENGTH else f"{text[:_MAX_QUOTED_LENGTH]}…"
     return printable(json.dumps(truncated, ensure_ascii=False))
+
+
+def _without_logins(text: str) -> str:
+    """Hide the user and password of each URL from CI logs, without moving any column."""
+    return _URL_LOGIN.sub(lambda url: f"{url[1]}{'*' * len(url[2])}@", text)
 
 
 def printable(text: str) -> str:
