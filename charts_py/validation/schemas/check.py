@@ -199,7 +199,7 @@ def _no_schema_message(gvk: GroupVersionKind) -> str:
     if gvk.kind == "List":
         return "a List is not an object; add its items individually"
     return (
-        f"no schema for {gvk}: neither this Kubernetes version, a CRD among the manifests nor schemas/ "
+        f"no schema for {gvk}: neither this Kubernetes version, an add-on, the manifests nor schemas/ "
         "defines it. Correct apiVersion and kind, or save the kind's CRD as a YAML file in schemas/."
     )
 
