@@ -94,9 +94,9 @@ class Repository:
             text=True,
         )
 
-    def synth(self) -> None:
+    def synth(self, **environment: str) -> None:
         """Run `novacron synth`. If it fails, raise RuntimeError with its output."""
-        result = self.novacron("synth")
+        result = self.novacron("synth", **environment)
         if result.returncode:
             raise RuntimeError(
                 f"novacron synth exited with {result.returncode}\n{result.stdout}{result.stderr}"

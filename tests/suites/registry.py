@@ -129,7 +129,7 @@ SCENARIOS = [
         "add-ons",
         "add_ons.scenario:run_add_ons",
         seconds=470,
-        covers=[*ARGOCD, "charts_py/resources/prerequisites"],
+        covers=[*ARGOCD, "charts_py/resources/prerequisites", "charts_py/synth/add_on_charts.py"],
     ),
     scenario(
         "clouds",

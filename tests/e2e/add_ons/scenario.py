@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import base64
 import json
+import os
 import random
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -193,7 +194,10 @@ class _LateAddOns:
             region["addOns"][scaler_chart.NAME] = scaler
 
         write(self._git.work, {"fleet/lab.yaml": yaml.safe_dump(fleet)})
-        self._repository.synth()
+        self._repository.synth(
+            PATH=f"{BINARIES}{os.pathsep}{os.environ['PATH']}",
+            NOVACRON_CACHE_DIR=str(self._suite.supervisor.directory / "add-ons-cache"),
+        )
         self._git.push("Change the fleet")
 
     @contextmanager
