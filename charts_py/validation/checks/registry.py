@@ -142,7 +142,7 @@ _RULES_OF_OTHER_STEPS: Final = (
     Rule(
         RULE_MISSING,
         RuleSeverity.ERROR,
-        "Every kind has a schema: from Kubernetes, from a CRD among the manifests, or in schemas/.",
+        "Every kind has a schema: from Kubernetes, an add-on, a CRD among the manifests, or schemas/.",
     ),
     Rule(
         INVALID_SETTING,
