@@ -144,9 +144,4 @@ def _without_waived(
         waiver for each in environments if each.name == region.environment for waiver in each.waivers
     ]
     today = validation_date(Path(root or "."), environments, utc_today())
-    # A waiver that is unused here may be needed by another region, so findings about waivers are dropped.
-    return [
-        each
-        for each in waivers.apply(findings, environment_waivers, today=today, cluster="")
-        if each in findings
-    ]
+    return sorted(waivers.without_waived(findings, environment_waivers, today))

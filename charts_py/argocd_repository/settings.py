@@ -18,6 +18,7 @@ from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.text_encoding import decode
 from charts_py.contract.third_party import DEFAULT_KUBERNETES, KUBERNETES_VERSIONS
 from charts_py.contract.version_order import version_numbers
+from charts_py.contract.waivers import CHANGE_RISK_MESSAGE, is_change_risk
 from charts_py.fleet.problem import FleetError, file_problem
 from charts_py.fleet.schema_problems import find_schema_problems
 from charts_py.fleet.yaml_reader import read_yaml
@@ -63,7 +64,7 @@ class Settings:
     clusters: tuple[ClusterSettings, ...] = setting("The clusters that are registered.", default=())
     root_charts: tuple[RootChart, ...] = setting("The installations of root charts.", default=())
     plugins: tuple[PluginSettings, ...] = setting("Plugins that only wrap kustomize or Helm.", default=())
-    waivers: tuple[Waiver, ...] = setting("Risks and findings that are accepted.", default=())
+    waivers: tuple[Waiver, ...] = setting("Findings and sources that are accepted until a date.", default=())
 
     def kubernetes_of(self, cluster: str) -> str:
         """Return a cluster's version, if it is listed. Reports call Argo CD's own cluster `in-cluster`."""
@@ -77,7 +78,7 @@ class Settings:
         return any(fnmatchcase(name, pattern) for pattern in patterns for name in (path, *ancestors(path)))
 
 
-def parse_settings(content: bytes | None) -> Settings:
+def parse_settings(content: bytes | None, *, is_base: bool = False) -> Settings:
     """Return the settings of a file, or the defaults if there is none.
 
     Raises:
@@ -93,6 +94,15 @@ def parse_settings(content: bytes | None) -> Settings:
         raise FleetError(problems)
 
     settings = load(Settings, document.root.value)
+    # The base commit of an upgrade still has such waivers, and its other settings must apply.
+    outdated = []
+    for position, waiver in enumerate(settings.waivers):
+        if is_change_risk(waiver.rule):
+            path = ("waivers", position, "rule")
+            outdated.append(document.source.problem(document.root.mark_of(path), path, CHANGE_RISK_MESSAGE))
+    if outdated and not is_base:
+        raise FleetError(outdated)
+
     for position, waiver in enumerate(settings.waivers):
         if waiver.last_day is None:
             message = f"{waiver.expires} is not a valid calendar date; write it as YEAR-MONTH-DAY"
@@ -122,7 +132,7 @@ def schema_version(kubernetes: str) -> str:
 def parse_base_settings(content: bytes | None) -> Settings:
     """Return the settings of the base commit. A change must be able to repair an invalid file."""
     try:
-        return parse_settings(content)
+        return parse_settings(content, is_base=True)
     except FleetError:
         return Settings()
 

@@ -9,20 +9,13 @@ from charts_py.contract.finding import Finding
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.text_encoding import decode
-from charts_py.contract.waivers import find_waiver, utc_today
+from charts_py.contract.waivers import find_waiver, utc_today, waive_file_risk
 from charts_py.review.model import NotEvaluated, OtherFile, Report
-from charts_py.review.review import sort_verdicts
 from charts_py.review.unified_diff import text_diff
-from charts_py.review.waivers import waive_file_risk, waive_risks
 
 
 def apply(report: Report, settings: Settings) -> Report:
     """Turn each waived risk, and each waived change that was not evaluated, into a notice with the reason."""
-    verdicts = []
-    for verdict in report.verdicts:
-        waived = waive_risks(verdict, [settings.waivers], utc_today())
-        verdicts.append(replace(waived, waiver_files=(FILE,)))
-
     not_evaluated = []
     notices = []
     for entry in report.not_evaluated:
@@ -34,7 +27,7 @@ def apply(report: Report, settings: Settings) -> Report:
             notices.append(risk.waived(waiver.expires, waiver.reason))
     risks = [waive_file_risk(risk, settings.waivers, utc_today()) for risk in report.risks]
     risks += dict.fromkeys(notices)
-    return replace(report, verdicts=sort_verdicts(verdicts), not_evaluated=not_evaluated, risks=risks)
+    return replace(report, not_evaluated=not_evaluated, risks=risks)
 
 
 def waiver_of_entry(

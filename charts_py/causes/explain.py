@@ -191,15 +191,22 @@ def _environment_tree(file: FleetSource) -> dict[str, Any]:
         "regions": _Regions({region.name: _region_tree(file, region) for region in environment.regions}),
     }
     if environment.waivers:
-        tree["waivers"] = {
-            str(position): _settings_tree(
-                file, waiver, (*top, "waivers", str(position)), [("waivers", position)]
-            )
-            for position, waiver in enumerate(environment.waivers)
-        }
+        tree["waivers"] = _waivers_tree(file)
     if not first.runtime:
         del tree["version"], tree["images"], tree["home"]
         tree["defaults"] = _without_runtime_settings(tree["defaults"])
+    return tree
+
+
+def _waivers_tree(file: FleetSource) -> dict[str, Any]:
+    environment, tree = file.environment, dict[str, Any]()
+    for root, waivers in ((file.root, environment.own_waivers), (file.shared, environment.shared_waivers)):
+        origin = dataclasses.replace(file, root=root or file.root)
+        for position, waiver in enumerate(waivers):
+            key = str(len(tree))
+            tree[key] = _settings_tree(
+                origin, waiver, (environment.name, "waivers", key), [("waivers", position)]
+            )
     return tree
 
 

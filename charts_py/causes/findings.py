@@ -12,9 +12,10 @@ from charts_py.contract import names
 from charts_py.contract.finding import Cause, Finding, cause_at
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
-from charts_py.contract.repository import ARGOCD
+from charts_py.contract.repository import ALL_ENVIRONMENTS, ARGOCD
 from charts_py.contract.settings.additions import PATCHES
 from charts_py.contract.settings.checks import CHECKS
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.fleet.merge import setting_path
 from charts_py.fleet.problem import format_path
 from charts_py.inputs.credential_patterns import has_credential
@@ -114,6 +115,8 @@ def _find_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
     for file in fleet:
         if environment == ARGOCD and not region and file.environment.argocd.mode != "none":
             return _cause_at(file, ("argocd",))
+        if environment == ALL_ENVIRONMENTS and file.shared:
+            return _waiver_cause(replace(file, root=file.shared), file.environment.shared_waivers, finding)
         if environment == file.environment.name:
             if region:
                 (settings,) = (each for each in file.environment.regions if each.name == region)
@@ -124,7 +127,7 @@ def _find_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
                 return setting_cause(
                     file, settings, setting or setting_for_field(finding.object, finding.field)
                 )
-            return _waiver_cause(file, finding)
+            return _waiver_cause(file, file.environment.own_waivers, finding)
     return None
 
 
@@ -141,12 +144,12 @@ def _credential_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause |
     return None
 
 
-def _waiver_cause(file: FleetSource, finding: Finding) -> Cause:
+def _waiver_cause(file: FleetSource, waivers: Sequence[Waiver], finding: Finding) -> Cause:
     """Locate the waiver that a finding refers to.
 
     Findings about a whole environment always concern a waiver.
     """
-    for position, waiver in enumerate(file.environment.waivers):
+    for position, waiver in enumerate(waivers):
         if waiver.object in (str(finding.object), finding.object.name) and waiver.rule in finding.rejected:
             return _cause_at(file, ("waivers", position))
     return _cause_at(file, ("waivers",))

@@ -136,13 +136,10 @@ class Sources:
     def changed_fleet_files(self) -> list[FleetVersions]:
         return [self._fleet(environment) for environment in self._changed_environments]
 
-    def waivers(self) -> dict[str, Sequence[Waiver]]:
-        """Return the waivers of each environment in the working tree. An unreadable fleet file has none."""
-        waivers: dict[str, Sequence[Waiver]] = {}
-        for path in environment_files(self._root / "fleet"):
-            file = self.fleet_file(path.stem)
-            waivers[path.stem] = file.waivers if file else ()
-        return waivers
+    def waivers(self) -> list[Waiver]:
+        """Return the waivers of all environments in the working tree. An unreadable fleet file has none."""
+        files = (self.fleet_file(path.stem) for path in environment_files(self._root / "fleet"))
+        return [waiver for file in files if file for waiver in file.waivers]
 
     @cached_property
     def edits_overrides(self) -> bool:

@@ -125,6 +125,12 @@ def _run(arguments: argparse.Namespace) -> int:
     from charts_py.contract.finding import Severity
     from charts_py.review.report import formats
 
+    if report.risks or any(verdict.risks for verdict in report.verdicts):
+        from charts_py.commands.diff_waivers import with_waivers
+
+        threshold = Severity.WARNING if arguments.fail_on in ("notice", "warning") else Severity.DANGER
+        report = with_waivers(report, arguments.root / (arguments.directory or ""), threshold)
+
     if arguments.json:
         print_json(formats.to_json(report))
     elif arguments.html:

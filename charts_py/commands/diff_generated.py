@@ -8,6 +8,7 @@ from pathlib import Path
 from charts_py.causes.verdicts import Sources
 from charts_py.contract.finding import Finding
 from charts_py.contract.waivers import utc_today
+from charts_py.fleet.shared_file import SHARED_FILE
 from charts_py.generated_files.destination_files import read_destinations, with_moved_files
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
@@ -75,10 +76,12 @@ def _has_overrides(destinations: Destinations, sources: Sources) -> bool:
 def argocd_setting_risks(sources: Sources) -> Iterator[Finding]:
     """Yield the risks of edits to `argocd` and the region order. Other edits do not load the generator."""
     for fleet in sources.changed_fleet_files():
-        if any(edit.path[0] == "argocd" or edit.path == ("regions",) for edit in fleet.edits):
+        if edits := [edit for edit in fleet.edits if edit.path[0] == "argocd" or edit.path == ("regions",)]:
             from charts_py.review.fleet.project_settings import weakened_project_risks
             from charts_py.review.fleet.rollout_settings import weakened_rollout_risks
 
+            is_shared = all(Path(fleet.cause(edit).file).name == SHARED_FILE for edit in edits)
+            file = f"fleet/{SHARED_FILE}" if is_shared else f"fleet/{fleet.environment}.yaml"
             for find_risks in (weakened_project_risks, weakened_rollout_risks):
                 for risk in find_risks(fleet.environment, fleet.old_settings, fleet.new_settings):
-                    yield risk.in_file(f"fleet/{fleet.environment}.yaml")
+                    yield risk.in_file(file)

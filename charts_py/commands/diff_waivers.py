@@ -1,63 +1,48 @@
-"""Apply the waivers of the fleet files to the risks that `novacron diff` finds."""
+"""Read the waivers that a change adds, and apply them to its report."""
 
 from __future__ import annotations
 
-import datetime
-import re
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
-from itertools import chain
+from pathlib import Path
 
-from charts_py.causes.verdicts import Sources
-from charts_py.contract import labels
-from charts_py.contract.accessors import text
-from charts_py.contract.repository import ARGOCD
-from charts_py.contract.settings.waiver import Waiver
-from charts_py.contract.waivers import utc_today
-from charts_py.review.model import Report, Verdict
-from charts_py.review.waivers import waive_file_risk, waive_risks
-
-Waivers = Mapping[str, Sequence[Waiver]]
-"""The waivers of each environment."""
+from charts_py.contract import path_checks
+from charts_py.contract.finding import Severity
+from charts_py.contract.repository import WAIVERS
+from charts_py.contract.schema.json_schema import json_schema
+from charts_py.contract.schema.load import load
+from charts_py.fleet.problem import FleetError, file_problem
+from charts_py.fleet.yaml_reader import read_yaml
+from charts_py.inputs.git import find_git_root, git_paths
+from charts_py.review.model import Report
+from charts_py.review.waivers import ChangeWaiver, with_change_waivers
 
 
-def with_waivers(report: Report, sources: Sources) -> Report:
-    """A report without risks reads no fleet file."""
-    if not report.risks and not any(verdict.risks for verdict in report.verdicts):
-        return report
-    waivers, today = sources.waivers(), utc_today()
-    return replace(
-        report,
-        verdicts=[apply_waivers(verdict, waivers, today) for verdict in report.verdicts],
-        risks=[
-            waive_file_risk(risk, _waivers_for(risk.location.file, waivers), today) for risk in report.risks
-        ],
-    )
+def with_waivers(report: Report, directory: Path, threshold: Severity) -> Report:
+    """A waiver that the base commit has is spent, and is not even read. `directory` is in the repository."""
+    root = find_git_root(directory.resolve()) or directory
+    spent = set(git_paths(root, "ls-tree", "-r", "--name-only", report.base, "--", WAIVERS))
+    present = {f"{WAIVERS}/{file.name}" for file in path_checks.glob(root / WAIVERS, "*.y*ml")}
+    added = {path: _read_waiver(root, path) for path in sorted(present - spent)}
+    return with_change_waivers(report, added, taken=spent | present, threshold=threshold)
 
 
-def apply_waivers(verdict: Verdict, waivers: Waivers, today: datetime.date) -> Verdict:
-    """Apply the waivers that every environment of the verdict has."""
-    if not verdict.risks:
-        return verdict
+def _read_waiver(root: Path, path: str) -> ChangeWaiver:
+    # Imported here, because it loads all settings classes.
+    from charts_py.fleet.schema_problems import find_schema_problems
 
-    # A removed environment has no fleet file, so the remaining ones accept the risks of its removal.
-    environments = sorted((_affected_environments(verdict) & waivers.keys()) or waivers.keys())
-    verdict = replace(verdict, waiver_files=tuple(f"fleet/{name}.yaml" for name in environments))
+    file = root / path
+    # Errors quote the file, so a link could put another file of the CI runner into a comment.
+    if path_checks.is_symlink(file) or path_checks.is_symlink(file.parent) or not path_checks.is_file(file):
+        raise FleetError([file_problem(path, "a waiver must be a regular file, and not a link")])
 
-    return waive_risks(verdict, [waivers[name] for name in environments], today)
-
-
-def _waivers_for(file: str, waivers: Waivers) -> Iterable[Waiver]:
-    """A fleet file accepts only its own risks. Any environment can accept those of another file."""
-    if match := re.fullmatch(r"fleet/([^/]+)\.yaml", file):
-        return waivers.get(match[1], ())
-    return chain.from_iterable(waivers.values())
-
-
-def _affected_environments(verdict: Verdict) -> set[str]:
-    """Return the environments of a verdict, or none for an Argo CD object that all environments share."""
-    environments = {cluster.partition("/")[0] for cluster in verdict.clusters}
-    if ARGOCD not in environments:
-        return environments
-    environment = text(verdict.new or verdict.old, "metadata", "labels", labels.ENVIRONMENT)
-    return {environment} if environment else set()
+    document = read_yaml(file.read_bytes(), path, may_be_empty=True)
+    if document.problems:
+        raise FleetError(document.problems)
+    if document.root is None:
+        raise FleetError(
+            [file_problem(path, "the file is empty; paste the waiver that novacron diff prints")]
+        )
+    if problems := find_schema_problems(
+        document.root, document.source, json_schema(ChangeWaiver, strict=True)
+    ):
+        raise FleetError(problems)
+    return load(ChangeWaiver, document.root.value)

@@ -13,6 +13,7 @@ from charts_py.contract.accessors import text
 from charts_py.contract.finding import Finding
 from charts_py.contract.repository import APP, GENERATED
 from charts_py.contract.risks import RiskRule
+from charts_py.contract.waivers import utc_today, waive_file_risk
 from charts_py.generated_files.git_tree import ChangedFile, GitComparison, WorkingTree
 from charts_py.inputs.git import resolve_base
 from charts_py.review.model import NotEvaluated, Report, Verdict
@@ -50,7 +51,6 @@ def build_report(
     # Import these while Git runs: loading them takes about as long as the comparison.
     from charts_py.causes.verdicts import Sources
     from charts_py.commands.diff_generated import argocd_setting_risks, fleet_destinations, review_generated
-    from charts_py.commands.diff_waivers import with_waivers
     from charts_py.generated_files.hand_written_files import hand_written_files
     from charts_py.inputs.documents import is_manifest_file
     from charts_py.review.fleet.add_on_upgrades import with_upgrade_risks
@@ -83,10 +83,10 @@ def build_report(
             notes=images.notes,
         )
     )
-    report = with_waivers(generated, sources).extended(
-        user_applications,  # Their waivers are in the settings file.
-        with_waivers(_review_kustomizations(root, base, fetch=fetch), sources),
-        with_waivers(_review_app_files(root, base, comparison.paths), sources),
+    report = generated.extended(
+        user_applications,
+        _review_kustomizations(root, base, sources, fetch=fetch),
+        _review_app_files(root, base, comparison.paths),
         _check_freshness(root, comparison.paths, synth_check, regenerated=bool(files)),
     )
     other_files = list(dict.fromkeys(report.other_files))
@@ -170,7 +170,7 @@ def _check_freshness(
     return Report(risks=_outdated_risks(root, paths, regenerated=regenerated))
 
 
-def _review_kustomizations(root: Path, base: str, *, fetch: bool) -> Report:
+def _review_kustomizations(root: Path, base: str, sources: Sources, *, fetch: bool) -> Report:
     """Return the edits without effect in kustomizations. A fleet that has none does not load a renderer."""
     if not path_checks.is_dir(root / "fleet/manifests"):
         return Report()
@@ -181,7 +181,10 @@ def _review_kustomizations(root: Path, base: str, *, fetch: bool) -> Report:
         return Report()
     from charts_py.review.fleet.kustomizations import review_kustomizations
 
-    return review_kustomizations(kustomizations, root, base, fetch_option.cache(fetch=fetch))
+    report = review_kustomizations(kustomizations, root, base, fetch_option.cache(fetch=fetch))
+    return replace(
+        report, risks=[waive_file_risk(risk, sources.waivers(), utc_today()) for risk in report.risks]
+    )
 
 
 def _review_app_files(root: Path, base: str, paths: Sequence[str]) -> Report:

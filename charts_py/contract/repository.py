@@ -13,6 +13,9 @@ GENERATED: Final = "generated"
 REVIEW_SETTINGS: Final = ".novacron-review.yaml"
 """The settings for hand-written Applications, in the root of the Git repository."""
 
+WAIVERS: Final = ".novacron-waivers"
+"""The directory in the root of the Git repository that has one file for each change with accepted risks."""
+
 ARGOCD: Final = "argocd"
 """The generated Argo CD objects that deploy `GENERATED`."""
 

@@ -1,4 +1,7 @@
-"""Decide which waiver accepts a finding or a risk, in a fleet or in any other repository."""
+"""Decide which entry of `waivers` accepts a finding, in a fleet or in any other repository.
+
+Such an entry stands until it expires. The waivers of single changes are in `charts_py/review/waivers.py`.
+"""
 
 from __future__ import annotations
 
@@ -6,6 +9,9 @@ import datetime
 from collections.abc import Iterable
 from typing import Final
 
+from charts_py.contract.finding import Finding
+from charts_py.contract.repository import WAIVERS
+from charts_py.contract.risks import RISK_DOCS, RiskRule
 from charts_py.contract.settings.waiver import Waiver
 
 EXPIRED: Final = "waiver-expired"
@@ -15,16 +21,34 @@ UNWAIVABLE: Final = frozenset(
 )
 """With a finding of one of these rules, the manifests cannot be written or trusted."""
 
+_STANDING_RISKS: Final = frozenset([RiskRule.NOT_EVALUATED, RiskRule.OBJECT_REFUSED, RiskRule.VALUE_UNUSED])
+"""These can describe a source that NovaCron misjudges in every change, so they accept a standing waiver."""
+
+CHANGE_RISK_MESSAGE: Final = (
+    "this is a risk of one change, which an entry of `waivers` does not accept. Remove the entry. If its "
+    f"change is not merged yet, novacron diff prints a waiver for {WAIVERS}/"
+)
+
+
+def is_change_risk(rule: str) -> bool:
+    return rule in RISK_DOCS and rule not in _STANDING_RISKS
+
 
 def find_waiver(waivers: Iterable[Waiver], rule: str, *names: str, today: datetime.date) -> Waiver | None:
     """Return the first waiver that accepts a rule today for one of the names of an object."""
-    if rule in UNWAIVABLE:
+    if rule in UNWAIVABLE or is_change_risk(rule):
         return None
 
     for waiver in waivers:
         if waiver.matches(rule, *names) and not waiver.is_expired(today):
             return waiver
     return None
+
+
+def waive_file_risk(risk: Finding, waivers: Iterable[Waiver], today: datetime.date) -> Finding:
+    """Apply the waivers to a risk that has no object. A waiver names the file of its cause instead."""
+    waiver = risk.cause and find_waiver(waivers, risk.rule, risk.cause.file, today=today)
+    return risk.waived(waiver.expires, waiver.reason) if waiver else risk
 
 
 def utc_today() -> datetime.date:

@@ -19,6 +19,7 @@ from charts_py.contract.schema.json_schema import json_schema, key_schema
 from charts_py.contract.schema.load import load
 from charts_py.contract.schema.validator import is_valid
 from charts_py.contract.settings.environment import Environment
+from charts_py.contract.settings.waiver import Waiver
 from charts_py.fleet.add_on_rules import add_on_findings
 from charts_py.fleet.app_values import FleetValues, ValuesOrigin
 from charts_py.fleet.coercion import coerce_types
@@ -97,6 +98,9 @@ def check_document(
         return tuple(_deduplicate(problems))
 
     environment = build_environment(root.value, settings)
+    if shared_root and (entries := sequence(shared_root.value, "waivers")):
+        inherited = tuple(load(Waiver, entry) for entry in entries)
+        environment = replace(environment, waivers=environment.waivers + inherited, shared_waivers=inherited)
     return FleetSource(source=source, root=root, shared=shared_root, environment=environment)
 
 

@@ -49,6 +49,10 @@ def file_findings(
     names = [region["name"] for region in regions.values() if "name" in region]
     if len(names) == len(regions) > 0:
         yield from _unknown_region_findings(data, names)
+    yield from waiver_date_findings(waivers)
+
+
+def waiver_date_findings(waivers: Mapping[int, Mapping[str, Any]]) -> Iterator[BrokenRule]:
     for position, waiver in waivers.items():
         if "expires" in waiver and parse_date(waiver["expires"]) is None:
             yield BrokenRule(("waivers", position, "expires"), "not a valid calendar date")

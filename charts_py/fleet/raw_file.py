@@ -54,11 +54,12 @@ def parse_raw_fleet_file(file: Path, read: Callable[[Path], bytes | None]) -> Ra
     if document.root is None or not isinstance(document.root.value, dict):
         return None
     regions = tuple(str(each["name"]) for each in mappings(document.mapping, "regions") if "name" in each)
-    complete = (each for each in mappings(document.mapping, "waivers") if each.keys() >= _WAIVER_KEYS)
 
     shared_path = file.with_name(SHARED_FILE)
     shared = parse_shared(read(shared_path), shared_path.as_posix())
     shared_root = shared.root if shared else None
+    waivers = [*mappings(document.mapping, "waivers"), *mappings(shared and shared.mapping, "waivers")]
+    complete = (each for each in waivers if each.keys() >= _WAIVER_KEYS)
     return RawFleetFile(
         root=inherit(document.root, shared_root),
         own=document.root,

@@ -18,8 +18,11 @@ from charts_py.inputs.positions import Entry, KeyPath, Node
 
 SHARED_FILE: Final = f"{ALL_ENVIRONMENTS}.yaml"
 
-NOT_INHERITED: Final = ("environment", "regions", "home", "waivers")
-"""The top-level keys that an environment takes only from its own file."""
+ENVIRONMENT_KEYS: Final = ("environment", "regions", "home")
+"""The top-level keys that the shared file cannot have."""
+
+_NOT_MERGED: Final = (*ENVIRONMENT_KEYS, "waivers")
+"""The waivers of both files apply, so one list does not replace the other."""
 
 
 def environment_files(fleet: Path) -> list[Path]:
@@ -53,7 +56,7 @@ def inherit(own: Node, shared: Node | None) -> Node:
     """
     if shared is None:
         return own
-    entries = {key: entry for key, entry in shared.entries.items() if key not in NOT_INHERITED}
+    entries = {key: entry for key, entry in shared.entries.items() if key not in _NOT_MERGED}
     return _merged(own, shared._replace(entries=entries), ())
 
 

@@ -6,13 +6,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from charts_py.contract.accessors import mapping
+from charts_py.contract.accessors import mapping, mappings
 from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.settings.images import IMAGES
 from charts_py.fleet.coercion import coerce_types
+from charts_py.fleet.file_rules import waiver_date_findings
 from charts_py.fleet.fleet_schema import fleet_file_schema
 from charts_py.fleet.schema_problems import find_schema_problems
-from charts_py.fleet.shared_file import NOT_INHERITED
+from charts_py.fleet.shared_file import ENVIRONMENT_KEYS
 from charts_py.fleet.yaml_reader import YamlDocument
 from charts_py.inputs.positions import KeyPath
 
@@ -36,11 +37,15 @@ def check_shared(document: YamlDocument) -> YamlDocument:
     for problem in find_schema_problems(root, document.source, schema):
         if problem.cause not in reported and not any(problem.keys[: len(each)] == each for each in misplaced):
             problems.append(problem)
+
+    if not problems:
+        for path, message, *_ in waiver_date_findings(dict(enumerate(mappings(root.value, "waivers")))):
+            problems.append(document.source.problem(root.mark_of(path), path, message))
     return replace(document, root=root, problems=tuple(problems))
 
 
 def _environment_paths(data: Mapping[str, Any]) -> Iterator[KeyPath]:
-    yield from ((key,) for key in NOT_INHERITED)
+    yield from ((key,) for key in ENVIRONMENT_KEYS)
     # A shared pin would run one build under the versions of all environments.
     yield ("images", "version")
     for image in IMAGES.values():

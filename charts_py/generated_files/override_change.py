@@ -16,7 +16,7 @@ from typing import Any, Final
 from charts_py.contract import path_checks
 from charts_py.contract.accessors import mapping, sequence, text
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.repository import ARGOCD, FORGOTTEN_FILE, GENERATED, OVERRIDES, STATE
+from charts_py.contract.repository import ARGOCD, FORGOTTEN_FILE, GENERATED, OVERRIDES, STATE, WAIVERS
 from charts_py.contract.risks import RISK_DOCS
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.yaml_reader import read_yaml
@@ -103,6 +103,8 @@ def _edit_of_file(top: Path, commit: str, path: str) -> _Edit:
     name = _path_in_fleet(top, path)
     if name.startswith(f"{OVERRIDES}/") and name.endswith(".yaml"):
         return _Edit.OVERRIDE
+    if path.startswith(f"{WAIVERS}/"):
+        return _Edit.ACCOMPANYING
     if name.startswith(f"{STATE}/") or "/__pycache__/" in path:  # Git may not ignore them.
         return _Edit.ACCOMPANYING
     if name.startswith((f"{ARGOCD}/", f"{GENERATED}/")) and name != f"{ARGOCD}/{FORGOTTEN_FILE}":

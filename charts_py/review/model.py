@@ -6,7 +6,7 @@ result for that object: an `Effect` and the `Finding` of each risk. A `Report` c
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from enum import StrEnum
 from functools import cached_property
@@ -280,8 +280,8 @@ class Verdict:
     """The names of these clusters in Argo CD, in the same order; "" for Argo CD itself."""
     files: tuple[str, ...] = ()
     """The object's file for each of these clusters."""
-    waiver_files: tuple[str, ...] = ()
-    """The files that each need a waiver in order to accept one of the risks."""
+    owners: Mapping[str, str] = field(default_factory=dict)
+    """What messages call the object's Application, by cluster."""
     moves: bool = False
     """Whether the region moves to another cluster, so that its name alone does not identify the cluster."""
     built_in: bool = False
@@ -386,6 +386,13 @@ class ChartUpdate(NamedTuple):
     location: str
 
 
+class SuggestedWaiver(NamedTuple):
+    """A file that accepts the remaining risks of a change. Its path starts at the root of the repository."""
+
+    path: str
+    lines: list[str]
+
+
 @dataclass(frozen=True, kw_only=True)
 class Report:
     """Everything that differs between two versions of the generated manifests."""
@@ -404,6 +411,7 @@ class Report:
     """The report's assumptions and the files that it skips, each as a sentence."""
     files: Sequence[ChangedFile] = ()
     """Every changed file, unless the repository is a fleet."""
+    suggested_waivers: Sequence[SuggestedWaiver] = ()
     suggested_settings: str = ""
     """Lines for the settings file, with which more of the change could be evaluated."""
     location_noun: str = "Region"

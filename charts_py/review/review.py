@@ -91,6 +91,7 @@ def _verdict(group: Sequence[_Prediction], risks: tuple[Finding, ...], redactor:
         clusters=tuple(prediction.review.cluster for prediction in group),
         argocd_clusters=tuple(prediction.review.argocd_cluster for prediction in group),
         files=tuple(prediction.source.pair.latest.path for prediction in group),
+        owners={each.review.cluster: each.source.pair.latest.owner for each in group},
         object=first.object,
         effect=group[0].effect,
         detail=hide(group[0].detail),

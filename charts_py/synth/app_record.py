@@ -12,7 +12,7 @@ import stat
 from pathlib import Path
 from typing import Final
 
-from charts_py.contract.repository import ARGOCD, GENERATED, STATE
+from charts_py.contract.repository import ARGOCD, GENERATED, STATE, WAIVERS
 from charts_py.contract.version import VERSION
 from charts_py.inputs.git import read_file, run_git
 from charts_py.synth.cache import write_cache_file
@@ -47,7 +47,7 @@ def _files(root: Path) -> _Files:
 
     files = {}
     for path in sorted({path for listing in listings for path in os.fsdecode(listing.stdout).split("\0")}):
-        if not path or path.startswith(f"{STATE}/"):
+        if not path or path.startswith(f"{STATE}/") or WAIVERS in path.split("/"):
             continue
         try:
             files[path] = (root / path).stat()

@@ -88,7 +88,11 @@ def _overridden_shared_values(sources: Sequence[FleetSource]) -> Iterator[Findin
     values = _values(FleetFile, shared.value, (), None, ())
     for path in dict.fromkeys(_outside_lists(value.path) for value in values):
         entry = shared.find(path)
-        if entry and not any(_inherits(file.root, shared.value, path) for file in sources):
+        if (
+            entry
+            and path[0] != "waivers"
+            and not any(_inherits(file.root, shared.value, path) for file in sources)
+        ):
             yield sources[0].source.problem(entry.mark, path, message)
 
 

@@ -319,9 +319,7 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
     warnings = unpinned_chart_warnings(request.root, tree.unpinned_releases)
     warnings += [warning for build in tree.builds.values() for warning in build.app_warnings]
     warnings += [replace(each, rule=SYNTH_WARNING, severity=Severity.WARNING) for each in unique]
-    for source in sources:
-        warnings += expiry_warnings(source.environment, request.today)
-    return warnings
+    return warnings + expiry_warnings([source.environment for source in sources], request.today)
 
 
 def _selected_files(tree: Tree, environment: str | None) -> Iterator[bytes]:

@@ -23,6 +23,7 @@ from tests.argocd_repository.manifests import (
     volume,
     waiver,
 )
+from tests.fakes.waivers import paste_waiver
 from tests.repository import git
 
 APPLICATION = {"apps/shop.yaml": application()}
@@ -220,13 +221,14 @@ def test_edit_to_a_published_chart_needs_a_new_version(repository, version, stat
 
 
 def test_waiver_of_another_object_does_not_apply(repository):
-    changes = {"out/shop/data.yaml": None, SETTINGS: waiver("data-deleted", f"{VOLUME}-2")}
-    assert dangers(repository.diff(MANAGED, changes)) == {"data-deleted"}
+    file = paste_waiver(repository.root, repository.diff(MANAGED, {"out/shop/data.yaml": None}))
+    file.write_text(file.read_text().replace(VOLUME, f"{VOLUME}-2"))
+    assert dangers(repository.report()) == {"data-deleted"}
 
 
 def test_waiver_with_an_impossible_date_is_refused(repository):
     with pytest.raises(UserError, match="2999-31-01 is not a valid calendar date"):
-        repository.diff(MANAGED, {SETTINGS: waiver("data-deleted", VOLUME, "2999-31-01")})
+        repository.diff(MANAGED, {SETTINGS: waiver("schema", VOLUME, "2999-31-01")})
 
 
 def test_validate_reports_an_expired_waiver(repository):

@@ -24,6 +24,7 @@ from tests.argocd_repository.manifests import (
     volume,
     waiver,
 )
+from tests.fakes.waivers import paste_waiver
 
 HEADER = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n"
 LIBRARY = {"lib/shared.libsonnet": '{motd: importstr "data/motd.txt"}', "lib/data/motd.txt": "old"}
@@ -254,13 +255,11 @@ def test_excluded_directory_is_read_once_an_application_deploys_it(repository):
     assert effects(repository.diff(before, changes)) == {("Deployment.apps shop/new", "created", "eu")}
 
 
-@pytest.mark.parametrize(("expires", "code"), [("2999-01-01", 0), ("2020-01-01", 1)])
-def test_waiver_turns_a_danger_into_a_notice_until_it_expires(repository, expires, code):
-    changes = {"out/shop/data.yaml": None, SETTINGS: waiver("data-deleted", VOLUME, expires)}
-    report = repository.diff({**SHOP, **APPLICATION}, changes)
-    assert repository.diff_exit_code() == code
-    assert ("It is a cache." in report["verdicts"][0]["risks"][0]["fix"]) is (code == 0)
-    assert repository.run("diff", "HEAD", "--directory", "out", "--fail-on", "warning")[0] == 1
+def test_waiver_turns_a_danger_into_a_notice(repository):
+    paste_waiver(repository.root, repository.diff({**SHOP, **APPLICATION}, {"out/shop/data.yaml": None}))
+    assert repository.diff_exit_code() == 0
+    risk = repository.report()["verdicts"][0]["risks"][0]
+    assert (risk["severity"], risk["fix"]) == ("notice", "accepted: this change is intended")
 
 
 def test_waived_application_that_is_not_evaluated_stays_in_the_report(repository):

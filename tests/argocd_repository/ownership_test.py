@@ -9,8 +9,8 @@ from tests.argocd_repository.manifests import (
     crd,
     dangers,
     deployment,
-    waiver,
 )
+from tests.fakes.waivers import paste_waiver
 
 pytestmark = pytest.mark.slow
 
@@ -43,7 +43,7 @@ def test_second_owner_is_a_danger_that_names_both_and_is_not_a_move(repository, 
     assert "the Applications copy and shop" in str(report)
     assert repository.diff_exit_code() == 1
 
-    repository.write({SETTINGS: waiver("object-shared", "Deployment.apps shop/web")})
+    paste_waiver(repository.root, report)
     assert repository.diff_exit_code() == 0
 
 

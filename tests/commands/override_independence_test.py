@@ -7,6 +7,7 @@ import pytest
 from charts_py import RegionApp, check
 from charts_py.fleet.read import read_regions
 from tests.fakes.team_fleet import cluster_role
+from tests.fakes.waivers import paste_waiver
 from tests.in_process_cli import novacron, novacron_output
 from tests.repository import GIT_ENVIRONMENT, git, run_program
 from tests.review.overridden_fleet import VOLUME, OverriddenFleet, settings
@@ -88,7 +89,7 @@ def test_expired_waiver_is_a_warning_for_an_override_until_the_next_other_change
         assert TOLERATED in fleet.run_override(action)
         fleet.report(code=0)
         fleet.commit()
-        fleet.add_waiver("data-deleted", f"PersistentVolumeClaim shop/{fleet.head}", "2999-01-01")
+        fleet.write({f".novacron-waivers/{fleet.head}.yaml": "reason: planned"})
         fleet.commit()
         assert TOLERATED in novacron_output(fleet, "synth", "--check")
         assert not app_findings()
@@ -140,15 +141,12 @@ def test_override_passes_in_both_fleets_of_a_repository_that_tracks_their_state(
     assert TOLERATED in novacron_output(second, "synth", "--check")
 
 
-def test_expired_waiver_accepts_no_danger_of_an_override(tmp_path, monkeypatch):
+def test_danger_of_an_override_needs_its_own_waiver(tmp_path):
     fleet = OverriddenFleet.with_layout(tmp_path)
-    fleet.add_waiver("data-deleted", "PersistentVolumeClaim shop/uploads", "2020-01-01")
-    monkeypatch.setenv("GIT_COMMITTER_DATE", "2020-01-01T12:00:00Z")  # The waiver was valid at this merge.
     fleet.release(shop=[settings(1), VOLUME])
 
     fleet.run_override("--commit=HEAD^")
-    fleet.report(code=1)
-    fleet.add_waiver("data-deleted", "PersistentVolumeClaim shop/uploads", "2999-01-01")
+    paste_waiver(tmp_path, fleet.report(code=1))
     fleet.report(code=0)
 
 

@@ -27,7 +27,7 @@ regions: [{{name: us-east-1}}]
 """
 _HAS_SHOP: Final = "defaults: {existing: {Namespace shop: the shop team}}"
 _YAML_BLOCK: Final = re.compile(r"^( *)```yaml\n(.*?)^\1```$", re.MULTILINE | re.DOTALL)
-_TOP_LEVEL_KEYS: Final = {"applications", "argocd", "defaults", "regions", "version", "waivers"}
+_TOP_LEVEL_KEYS: Final = {"applications", "argocd", "defaults", "regions", "version"}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -36,8 +36,6 @@ class Procedure:
 
     page: str
     states: list[Fleet]
-    waivers: str = ""
-    """A substring of the page's block with the waivers that the procedure needs."""
     printed_waivers: str = ""
     """The rules whose waivers the page tells the reader to copy from the diff, separated by spaces."""
     files: list[dict[str, str]] = field(default_factory=list)
@@ -66,14 +64,12 @@ def edited(fleet: Fleet, *excerpts: str) -> Fleet:
     return fleet
 
 
-def follow(
-    page: str, fleet: Fleet, *substrings: str, waivers: str = "", printed_waivers: str = ""
-) -> Procedure:
+def follow(page: str, fleet: Fleet, *substrings: str, printed_waivers: str = "") -> Procedure:
     """Return the procedure that merges these blocks of a page, one after another."""
     states = [fleet]
     for substring in substrings:
         states.append(edited(states[-1], shown(page, substring)))
-    return Procedure(page=page, states=states, waivers=waivers, printed_waivers=printed_waivers)
+    return Procedure(page=page, states=states, printed_waivers=printed_waivers)
 
 
 def and_back(page: str, fleet: Fleet, *excerpts: str, printed_waivers: str = "") -> Procedure:
@@ -200,7 +196,7 @@ def _features(plain: Fleet) -> dict[str, Procedure]:
     with_host = edited(plain, shown("guides/vm-replication", "dwcpEndpoint"))
     in_europe = {**plain, "regions": [{"name": "eu-west-1"}]}
     return {
-        "access": follow("concepts/security-model", plain, "breakGlass", waivers="more-subjects"),
+        "access": follow("concepts/security-model", plain, "breakGlass", printed_waivers="more-subjects"),
         "add-ons": follow(
             "guides/add-ons",
             edited(plain, "serviceMesh: {enabled: true}"),

@@ -1,4 +1,4 @@
-"""The fleet edits and reverts of the manual pass the generated CI, with the waivers that their pages show."""
+"""The fleet edits and reverts of the manual pass the generated CI, with the waivers that their pages name."""
 
 import json
 import shutil
@@ -7,8 +7,8 @@ import pytest
 import yaml
 
 from charts_py import cli
-from tests.docs.fleet_edits import procedures, shown
-from tests.docs.tutorial import WAIVER_EXPIRY
+from tests.docs.fleet_edits import procedures
+from tests.fakes.waivers import paste_waiver
 from tests.repository import ROOT, git
 
 PROCEDURES = procedures()
@@ -16,32 +16,12 @@ PROCEDURES = procedures()
 REVIEW = ["diff", "HEAD^", "--synth-check", "success", "--fail-on", "danger", "--json"]
 
 
-def waivers_of(procedure):
-    if not procedure.waivers:
-        return []
-    waivers = yaml.safe_load(shown(procedure.page, procedure.waivers))["waivers"]
-    return [{**waiver, "expires": WAIVER_EXPIRY} for waiver in waivers]
-
-
-def printed_waivers(procedure, report):
-    """Return the report's waivers for the rules that the page names."""
-    rules = procedure.printed_waivers.split()
-    page = (ROOT / f"docs/{procedure.page}.md").read_text()
-    assert all(f"`{rule}`" in page for rule in rules)
-    waivers = []
-    for suggestion in report["suggested_waivers"]:
-        for waiver in yaml.safe_load(suggestion["yaml"])["waivers"]:
-            if waiver["rule"] in rules:
-                waivers.append({**waiver, "reason": "the manual says so", "expires": WAIVER_EXPIRY})
-    return waivers
-
-
 def review(capsys):
     code = cli.main(REVIEW)
     return code, json.loads(capsys.readouterr().out)
 
 
-def commit(root, procedure, number, waivers, capsys):
+def commit(root, procedure, number, capsys):
     files = {"production.yaml": json.dumps(procedure.states[number])}
     if procedure.files:
         files.update(procedure.files[number])
@@ -50,8 +30,7 @@ def commit(root, procedure, number, waivers, capsys):
     for name, text in files.items():
         path = root / "fleet" / name
         path.parent.mkdir(parents=True, exist_ok=True)
-        is_fleet_file = "/" not in name
-        path.write_text(json.dumps({**yaml.safe_load(text), "waivers": waivers}) if is_fleet_file else text)
+        path.write_text(text)
 
     cleans_up = procedure.cleans_up and number == len(procedure.states) - 1
     code = cli.main(["synth", "--forget-removed"] if cleans_up else ["synth"])
@@ -68,26 +47,20 @@ def test_documented_edit_passes_the_review_with_the_documented_waivers(
 ):
     monkeypatch.chdir(tmp_path)
     git(tmp_path, "init", "--quiet", "--initial-branch=main")
-    commit(tmp_path, procedure, 0, [], capsys)
+    commit(tmp_path, procedure, 0, capsys)
 
-    waivers = waivers_of(procedure)
-    failures = []
-    reported = set()
+    needed = set()
     for number in range(1, len(procedure.states)):
-        commit(tmp_path, procedure, number, waivers, capsys)
+        commit(tmp_path, procedure, number, capsys)
         code, report = review(capsys)
-        if code != 0 and procedure.printed_waivers and not waivers:
-            waivers = printed_waivers(procedure, report)
-            git(tmp_path, "reset", "--quiet", "--hard", "HEAD^")
-            commit(tmp_path, procedure, number, waivers, capsys)
+        if report["suggested_waivers"]:
+            waiver = yaml.safe_load(paste_waiver(tmp_path, report).read_text())
+            needed.update(each["rule"] for each in waiver["accepts"])
+            git(tmp_path, "add", "--all")
+            git(tmp_path, "commit", "--quiet", "--amend", "--no-edit")
             code, report = review(capsys)
-        if code != 0:
-            failures.append(f"pull request {number}: {report['summary']}")
-            failures += [suggestion["yaml"] for suggestion in report["suggested_waivers"]]
-        for verdict in report["verdicts"]:
-            reported.update(risk["rule"] for risk in verdict["risks"])
+        assert code == 0, f"pull request {number}: {report['summary']}"
 
-    assert not failures, "\n".join(failures)
-    named = set(procedure.printed_waivers.split())
-    assert named <= {waiver["rule"] for waiver in waivers}, "the page names a needless waiver"
-    assert {waiver["rule"] for waiver in waivers} <= reported, "the page shows a needless waiver"
+    assert needed == set(procedure.printed_waivers.split())
+    page = (ROOT / f"docs/{procedure.page}.md").read_text()
+    assert all(f"`{rule}`" in page for rule in needed)

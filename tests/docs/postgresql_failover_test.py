@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from tests.fakes.waivers import paste_waiver
 from tests.in_process_cli import novacron_output
 from tests.platform import failover_commits
 from tests.platform.fleet import Fleet
@@ -41,9 +42,10 @@ def test_failover_changes_three_objects_and_no_rollout_except_that_of_core(tmp_p
     assert changed_rollouts() == ["argocd/rollouts/production/core/applications.jsonnet"]
 
     failover_commits.bring_back(fleet)
+    paste_waiver(fleet.root, review(repository, "never"))
     report = review(repository, "danger")
     rules = {risk["rule"] for risk in all_risks(report)}
-    assert "backups-end" in rules, "the guide shows a needless waiver"
+    assert "backups-end" in rules, "the guide names a needless waiver"
     assert "rollout-weakened" not in rules
     assert len(changed_objects(report)) == 9
     assert not changed_rollouts()

@@ -19,7 +19,6 @@ from tests.repository import GIT_ENVIRONMENT, ROOT
 FLEET_FILE: Final = "fleet/production.yaml"
 ORIGIN: Final = "https://git.example.com/platform/fleet.git"
 REGISTRY: Final = "registry.example.com/team"
-WAIVER_EXPIRY: Final = "2999-01-01"
 """The manual tells readers to choose their own date."""
 FIRST_PAGE: Final = "docs/getting-started/first-deployment.md"
 CHECKLIST: Final = "docs/getting-started/production-checklist.md"
@@ -109,8 +108,6 @@ class TutorialUser:
         file = self.directory / FLEET_FILE
         changes = yaml.safe_load(block.text.replace(ORIGIN, self.origin))
         fleet = yaml.safe_load(file.read_text())
-        for waiver in changes.pop("waivers", ()):
-            fleet.setdefault("waivers", []).append({**waiver, "expires": WAIVER_EXPIRY})
         file.write_text(yaml.safe_dump(merged(fleet, changes), sort_keys=False))
 
     def synth_and_push(self, message: str) -> None:

@@ -1,11 +1,14 @@
 """Follow the tutorial without a cluster. `tests/pods/tutorial_scenario.py` runs it on real nodes."""
 
+import json
 import re
 
 import pytest
+import yaml
 
 from tests.docs.tutorial import CHECKLIST, FIRST_PAGE, SECOND_PAGE, TutorialUser, blocks
-from tests.repository import git
+from tests.fakes.waivers import paste_waiver
+from tests.repository import ROOT, git
 
 NUMBERED_STEPS = [block for block in blocks(FIRST_PAGE) if block.step[0].isdigit()]
 """The other sections apply only to a private repository or registry."""
@@ -31,9 +34,15 @@ def test_second_page_extends_the_first_region_without_recreating_it(tmp_path):
     user.check_output(publish, user.release())
     user.type(push)
 
+    page = (ROOT / "docs/getting-started/next-steps.md").read_text()
     for block in [*blocks(CHECKLIST), *blocks(SECOND_PAGE)]:
         if block.language == "yaml":
             user.write(block)
+            user.run("novacron synth")
+            report = json.loads(user.run("novacron diff HEAD --synth-check success --json"))
+            if report["suggested_waivers"]:
+                accepted = yaml.safe_load(paste_waiver(user.directory, report).read_text())["accepts"]
+                assert all(f"`{each['rule']}`" in page for each in accepted), "the page names no such danger"
             user.synth_and_push(block.step)
             user.run("novacron diff HEAD^ --synth-check success --fail-on danger")
     summary = user.run("novacron diff $(git rev-list --max-parents=0 HEAD)")

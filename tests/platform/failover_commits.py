@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shlex
 
-from tests.docs.tutorial import WAIVER_EXPIRY
 from tests.platform import guides
 from tests.platform.fleet import STANDBY, Fleet
 from tests.repository import GIT_ENVIRONMENT, NOVACRON, program_output
@@ -34,10 +33,6 @@ def _edit(fleet: Fleet, substring: str) -> None:
             if "rebuilds" in example["postgresql"]:
                 example["postgresql"]["rebuilds"] += region.get("postgresql", {}).get("rebuilds", 0)
             region.update(example)
-
-    with fleet.edit() as settings:
-        for waiver in excerpt.get("waivers", ()):
-            settings.setdefault("waivers", []).append({**waiver, "expires": WAIVER_EXPIRY})
 
 
 def _run(fleet: Fleet, substring: str) -> None:

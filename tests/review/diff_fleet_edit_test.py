@@ -4,7 +4,6 @@ import json
 import shutil
 
 import pytest
-import yaml
 
 from tests.in_process_cli import novacron_output
 from tests.repository import Repository, git
@@ -104,33 +103,6 @@ def test_region_moved_to_another_cluster_starts_empty_and_orphans_the_old_object
     }
     output = novacron_output(committed, "diff")
     assert "created (the region moves from cluster region-1) in staging/region-1 (cluster far)" in output
-
-
-@pytest.mark.slow
-def test_unreadable_fleet_file_blocks_the_waiver_of_a_shared_project(committed):
-    append_and_commit(committed, ARGOCD_HUB)
-    (project,) = committed.root.glob("argocd/**/AppProject*_novacron-core.yaml")
-    manifest = yaml.safe_load(project.read_text())
-    manifest["spec"]["sourceRepos"] = ["*"]
-    project.write_text(yaml.safe_dump(manifest))
-
-    def verdict():
-        (only,) = json.loads(novacron_output(committed, "diff", "--json"))["verdicts"]
-        return only
-
-    def severities():
-        return {risk["severity"] for risk in verdict()["risks"]}
-
-    unwaived = verdict()
-    accepted = {"object": unwaived["object"], "reason": "reviewed", "expires": "2999-01-01"}
-    waivers = [{"rule": risk["rule"], **accepted} for risk in unwaived["risks"]]
-    for file in (committed.root / "fleet").glob("*.yaml"):
-        file.write_text(f"{file.read_text()}waivers: {json.dumps(waivers)}\n")
-    (committed.root / "fleet/.editor-backup.yaml").write_text("[")
-    assert severities() == {"notice"}
-
-    (committed.root / "fleet/other.yaml").write_text("[")
-    assert "notice" not in severities()
 
 
 def test_diff_reports_an_edit_that_synth_rejects(committed):

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from tests.fakes.reviewed_change import manifest
+from tests.fakes.waivers import paste_waiver
 from tests.in_process_cli import novacron, novacron_output
 from tests.repository import git
 from tests.review.overridden_fleet import VOLUME, OverriddenFleet, effects, settings
@@ -348,9 +349,7 @@ def test_shorter_soak_fails_on_warnings_until_it_is_waived(tmp_path):
     assert "affects every team in lab" in comment
     assert "runbooks/bad-release.md" in comment
 
-    waiver = f"waivers: [{{rule: rollout-weakened, object: {FLEET}, reason: agreed, expires: '2999-01-01'}}]"
-    fleet.write({FLEET: (fleet.root / FLEET).read_text() + waiver})
-    fleet.set_objects()
+    paste_waiver(tmp_path, fleet.report("--fail-on", "warning", code=1))
     assert risks(fleet.report(code=0)) == {"notice rollout-weakened"}
 
 

@@ -7,7 +7,8 @@ import yaml
 
 from tests.argocd_repository.conftest import cache_directory, tools
 from tests.fakes.reviewed_change import manifest
-from tests.in_process_cli import novacron_output
+from tests.fakes.waivers import paste_waiver
+from tests.in_process_cli import novacron, novacron_output
 from tests.repository import Repository, git
 from tests.review.pull_requests import commit
 
@@ -47,14 +48,14 @@ def risks(fleet):
     return json.loads(novacron_output(fleet, "diff", "--json"))["risks"]
 
 
-def test_new_patch_without_a_match_is_a_warning_that_a_fleet_file_can_waive(fleet):
+def test_new_patch_without_a_match_is_a_warning_that_a_waiver_accepts(fleet):
     write(fleet, FILE, overlay("settings", "never-matched", "setings"))
     (risk,) = risks(fleet)
     assert (risk["rule"], risk["severity"]) == ("patch-unmatched", "warning")
     assert risk["consequence"].startswith(f"{FILE}: the patch for kind ConfigMap, name setings matches no")
 
-    waiver = {"rule": "patch-unmatched", "object": FILE, "reason": "It comes later.", "expires": "2999-01-01"}
-    write(fleet, "fleet/lab.yaml", FLEET + yaml.safe_dump({"waivers": [waiver]}))
+    result = novacron(fleet, "diff", "HEAD", "--json", "--fail-on", "warning")
+    paste_waiver(fleet.root, json.loads(result.stdout))
     assert [risk["severity"] for risk in risks(fleet)] == ["notice"]
 
 

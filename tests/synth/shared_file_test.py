@@ -9,6 +9,8 @@ from charts_py.fleet.empty_keys import empty_key_warnings
 from charts_py.fleet.problem import FleetError, headline
 from charts_py.fleet.read import read_fleet, read_for_environment, read_sources
 from charts_py.synth.ignored_settings import ignored_setting_warnings
+from tests.in_process_cli import novacron
+from tests.repository import Repository
 
 
 @pytest.fixture(autouse=True)
@@ -145,3 +147,21 @@ def test_shared_setting_that_every_environment_overrides_gets_a_warning() -> Non
 def test_key_without_value_that_discards_shared_settings_gets_a_warning() -> None:
     (warning,) = warnings(fleet("defaults: {api: {maxReplicas: 7}}", dev="defaults:\n"))
     assert warning.startswith("dev.yaml:4:1: defaults: this key has no value, so it discards the value")
+
+
+@pytest.mark.slow
+def test_shared_waiver_is_unused_only_if_no_environment_needs_it(tmp_path: Path) -> None:
+    secret = "{apiVersion: v1, kind: Secret, metadata: {name: key, namespace: default}, stringData: {a: b}}"
+    waiver = "{rule: secret-in-plain-text, object: Secret default/key, reason: a test, expires: '2999-01-01'}"
+    fleet(f"runtime: false\nwaivers:\n  - {waiver}")
+    Path("fleet/manifests/dev").mkdir(parents=True)
+    for file in Path().glob("*.yaml"):
+        file.rename("fleet" / file)
+
+    unused = novacron(Repository(root=tmp_path), "synth")
+    assert (unused.stdout + unused.stderr).count("fleet/_all.yaml:3:5: waivers[0]") == 1
+
+    Path("fleet/manifests/dev/key.yaml").write_text(secret)
+    assert novacron(Repository(root=tmp_path), "synth").returncode == 0
+    (row,) = explain(read_sources(Path("fleet")), "dev.waivers.0.rule")
+    assert str(row.origin) == "fleet/_all.yaml:3:12"

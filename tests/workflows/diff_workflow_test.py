@@ -208,7 +208,7 @@ def test_danger_outside_the_fleet_fails_both_checks_until_its_waiver_is_pasted(t
     assert [job.result for job in jobs.values()] == ["failure", "failure"]
     assert CHECK_FAILED not in comment
 
-    file, waiver = re.search(r"its waiver to `(.+?)`.*?```yaml\n(.+?)```", comment, re.DOTALL).groups()
+    file, waiver = re.search(r"this waiver as `(.+?)`.*?```yaml\n(.+?)```", comment, re.DOTALL).groups()
     write(fleet, file, waiver)
     git(top, "add", "--all")
     git(top, "commit", "-q", "--amend", "--no-edit")

@@ -110,7 +110,7 @@ def test_danger_fails_the_pipeline_and_reaches_the_note_and_the_code_quality_rep
     (note,) = pipeline.api.notes
     assert note["body"].startswith(LABEL + HEADING)
     assert "cluster-admin" in note["body"]
-    assert "its waiver to fleet/staging.yaml" in jobs["novacron-review"].log
+    assert "this waiver as .novacron-waivers/more-subjects-" in jobs["novacron-review"].log
     assert "cluster-admin" in jobs["novacron-report"].file("project/novacron-report.html")
     assert [job.file("installed") for job in jobs.values()] == [
         "novacron-cli[synth]==base\n",

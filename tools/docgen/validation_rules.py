@@ -15,8 +15,9 @@ _INTRODUCTION: Final = """
 `novacron diff` compares two versions of the manifests and reports the [risks](#risks) of the change.
 `novacron rules` prints both lists.
 
-To accept a finding or a risk for one object until a given date, add an entry to
-[`waivers`](fleet-file.md#waivers) in the fleet file.
+To accept a finding for one object until a given date, add an entry to
+[`waivers`](fleet-file.md#waivers) in the fleet file. For a risk, commit
+[the waiver that the diff prints](../guides/pull-request-diffs.md#accept-a-risk).
 """
 
 _RULES: Final = """

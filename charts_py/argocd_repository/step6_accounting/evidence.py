@@ -20,6 +20,7 @@ from charts_py.argocd_repository.step6_accounting.unknown_readers import (
 )
 from charts_py.contract.accessors import texts
 from charts_py.contract.grouping import group_by
+from charts_py.contract.repository import WAIVERS
 
 
 def collect_evidence(
@@ -80,6 +81,7 @@ def _is_manifest(contents: Contents, path: str) -> bool:
 
 def _compared_files(selection: Selection, placement: ClusterPlacement) -> set[str]:
     files = {settings.FILE}  # The report shows its diff.
+    files.update(path for path in selection.changed_paths if path.startswith(f"{WAIVERS}/"))
     for revision in selection.revisions:
         contents = revision.contents
         files |= revision.expanded.generator_files

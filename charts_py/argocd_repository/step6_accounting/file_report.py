@@ -18,10 +18,8 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.settings.waiver import Waiver
-from charts_py.contract.waivers import utc_today
 from charts_py.review.model import NotEvaluated, OtherFile, Report, Verdict
 from charts_py.review.rules.applications import broken_source_risk, repaired_source_risk
-from charts_py.review.waivers import waive_risks
 
 
 def build_report(
@@ -119,10 +117,7 @@ def _exclusions(
         return  # All Applications are elsewhere, so a source without one is normal.
     dangers: set[tuple[str, ObjectId]] = set()
     for verdict in verdicts:
-        if (
-            waive_risks(verdict, [revision.contents.settings.waivers], utc_today()).severity
-            == Severity.DANGER
-        ):
+        if verdict.severity == Severity.DANGER:
             dangers.update((cluster, verdict.object) for cluster in verdict.clusters)
 
     for placed in changed:

@@ -66,8 +66,8 @@ class FleetFile:
         max_items=MAX_REGIONS,
     )
     waivers: tuple[Waiver, ...] = setting(
-        "Waivers. Each accepts a validation finding, or a risk that `novacron diff` reports, until its "
-        "expiry date.",
+        "Waivers. Each accepts a validation finding until its expiry date. Those of `fleet/_all.yaml` apply "
+        "in addition.",
         default=(),
     )
 
@@ -81,6 +81,12 @@ class Environment:
     argocd: ArgoCd
     regions: tuple[Region, ...]
     waivers: tuple[Waiver, ...] = ()
+    shared_waivers: tuple[Waiver, ...] = ()
+    """The last entries of `waivers`, which come from `fleet/_all.yaml`."""
+
+    @property
+    def own_waivers(self) -> tuple[Waiver, ...]:
+        return self.waivers[: len(self.waivers) - len(self.shared_waivers)]
 
 
 def earlier_environments(environment: Environment, fleet: Mapping[str, Environment]) -> list[Environment]:

@@ -22,7 +22,7 @@ def weakened_project_risks(
         yield Finding(
             RiskRule.ACCESS_CONTROL_WEAKENED,
             f"the generated AppProjects no longer limit what the Applications of {environment} deploy",
-            f"remove argocd.project, or check the AppProject {project} and {_waiver_advice(environment)}",
+            f"remove argocd.project, or check the AppProject {project} and waive this risk",
         )
 
     for layer in mapping(old, "argocd", "layers"):
@@ -34,8 +34,7 @@ def weakened_project_risks(
             yield Finding(
                 RiskRule.ACCESS_CONTROL_WEAKENED,
                 f"the layer {layer} may use every namespace in {environment}",
-                f"keep argocd.layers.{layer}.namespaces; if you remove the layer, "
-                f"{_waiver_advice(environment)}",
+                f"keep argocd.layers.{layer}.namespaces; if you remove the layer, waive this risk",
             )
         elif added := sorted(string_set(after) - string_set(before)):
             yield Finding(
@@ -44,8 +43,3 @@ def weakened_project_risks(
                 "make sure that no other team owns them",
                 severity=Severity.WARNING,
             )
-
-
-def _waiver_advice(environment: str) -> str:
-    """The report suggests waivers only for the risks of an object."""
-    return f"add a waiver whose object is fleet/{environment}.yaml"

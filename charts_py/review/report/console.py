@@ -21,7 +21,6 @@ from charts_py.review.report.formats import (
     summary,
     unevaluated_groups,
 )
-from charts_py.review.report.suggested_waivers import suggested_waivers
 from charts_py.review.report.version_labels import LabelSplit, split_version_labels
 from charts_py.review.unified_diff import Line
 
@@ -136,9 +135,10 @@ def _other_files(report: Report, limit: int | None) -> Iterator[StyledLine]:
 
 
 def _waivers(report: Report) -> Iterator[StyledLine]:
-    for suggestion in suggested_waivers(report):
-        files = " and ".join(suggestion.files)
-        yield _line(f"If a danger below is intended, add its waiver to {files}, with your reason:", _BOLD)
+    for suggestion in report.suggested_waivers:
+        yield _line(
+            f"If the risks are intended, commit this waiver as {suggestion.path}, with your reason:", _BOLD
+        )
         yield from map(_line, suggestion.lines)
         yield _BLANK
 

@@ -22,7 +22,6 @@ from charts_py.review.model import (
     Report,
     Verdict,
 )
-from charts_py.review.report.suggested_waivers import suggested_waivers
 
 SETTINGS_ADVICE: Final = (
     f"If these settings are true of your repository, merge them into {REVIEW_SETTINGS} first:"
@@ -131,7 +130,7 @@ def to_json(report: Report) -> dict[str, Any]:
         "risks": [_risk_to_json(risk) for risk in report.risks],
         "verdicts": [_verdict_to_json(verdict) for verdict in report.verdicts],
         "suggested_waivers": [
-            {"files": each.files, "yaml": "\n".join(each.lines)} for each in suggested_waivers(report)
+            {"files": [each.path], "yaml": "\n".join(each.lines)} for each in report.suggested_waivers
         ],
         "files": [
             {"path": file.path, "state": file.state.value, "reason": file.reason} for file in report.files

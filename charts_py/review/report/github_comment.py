@@ -26,7 +26,6 @@ from charts_py.review.report.formats import (
     unevaluated_groups,
 )
 from charts_py.review.report.markup import cell, code, code_block, diff_block, html_code, prose
-from charts_py.review.report.suggested_waivers import suggested_waivers
 from charts_py.review.report.version_labels import LabelSplit, split_version_labels
 
 HEADING: Final = "### What this changes in the clusters"
@@ -234,16 +233,15 @@ def _risks_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: in
 
 def _waivers_section(report: Report, space: int) -> str:
     paragraphs = []
-    for suggestion in suggested_waivers(report):
-        files = " and ".join(map(code, suggestion.files))
-        paragraphs.append(f"Add its waiver to {files}, with your reason:")
+    for suggestion in report.suggested_waivers:
+        paragraphs.append(f"Commit this waiver as {code(suggestion.path)}, with your reason:")
         paragraphs.append(code_block("yaml", suggestion.lines))
     if not paragraphs:
         return ""
 
     if _size(*paragraphs) > space:
-        paragraphs = ["The waivers do not fit here. To print them, run `novacron diff`."]
-    return _details("If a danger is intended", "\n\n".join(paragraphs))
+        paragraphs = ["The waiver does not fit here. To print it, run `novacron diff`."]
+    return _details("If the risks are intended", "\n\n".join(paragraphs))
 
 
 def _affected(verdicts: Sequence[Verdict], names: _NameFormatter) -> str:

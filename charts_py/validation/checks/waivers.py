@@ -3,17 +3,24 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from charts_py.contract.finding import Finding, synth_warning
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.wording import pluralize
-from charts_py.contract.repository import ARGOCD
+from charts_py.contract.repository import ALL_ENVIRONMENTS, ARGOCD
 from charts_py.contract.risks import RISK_DOCS
 from charts_py.contract.settings.environment import Environment
 from charts_py.contract.settings.waiver import Waiver
-from charts_py.contract.waivers import EXPIRED, UNUSED, UNWAIVABLE, find_waiver
+from charts_py.contract.waivers import (
+    CHANGE_RISK_MESSAGE,
+    EXPIRED,
+    UNUSED,
+    UNWAIVABLE,
+    find_waiver,
+    is_change_risk,
+)
 from charts_py.validation.checks.rule import Rule, RuleSeverity, suggest
 
 RULES: Final = (
@@ -46,30 +53,29 @@ def unwaived_findings(
     result: list[Finding] = []
     shared = set(by_cluster[ARGOCD])
     waived: set[Finding] = set()
+    all_subjects: list[Subject] = []
     for environment in environments:
         regional = [finding for region in environment.regions for finding in by_cluster[region.path]]
-        remaining = apply([*regional, *shared], environment.waivers, today=today, cluster=environment.name)
+        findings = [*regional, *shared]
+        remaining = without_waived(findings, environment.waivers, today)
         waived |= shared.difference(remaining)
         result += (finding for finding in remaining if finding not in shared)
+
+        subjects = [Subject(finding.rule, str(finding.object)) for finding in findings]
+        result += waiver_findings(environment.own_waivers, subjects, today=today, cluster=environment.name)
+        all_subjects += subjects
+
+    if environments:  # One environment that needs a waiver of `_all.yaml` is enough.
+        waivers = environments[0].shared_waivers
+        result += waiver_findings(waivers, all_subjects, today=today, cluster=ALL_ENVIRONMENTS)
     return sorted(finding for finding in (*result, *(shared - waived)) if finding.severity != "ignore")
 
 
-def apply(
-    findings: Sequence[Finding], waivers: Sequence[Waiver], *, today: datetime.date, cluster: str
+def without_waived(
+    findings: Sequence[Finding], waivers: Sequence[Waiver], today: datetime.date
 ) -> list[Finding]:
-    """Return the findings that `waivers` do not cover, plus one for each expired or unused waiver.
-
-    A waiver matches by rule and object (`str(ObjectId)`) in every cluster, and is valid through its expiry
-    date. `cluster` is the environment that defines the waivers, and is used for the new findings.
-    """
-    remaining = []
-    subjects = []
-    for finding in findings:
-        subject = Subject(finding.rule, str(finding.object))
-        subjects.append(subject)
-        if find_waiver(waivers, subject.rule, subject.name, today=today) is None:
-            remaining.append(finding)
-    return sorted([*remaining, *waiver_findings(waivers, subjects, today=today, cluster=cluster)])
+    """A waiver matches by rule and object in every cluster, and is valid through its expiry date."""
+    return [each for each in findings if not find_waiver(waivers, each.rule, str(each.object), today=today)]
 
 
 def waiver_findings(
@@ -78,8 +84,10 @@ def waiver_findings(
     """Return a finding for each expired or unused waiver. `subjects` includes the waived findings."""
     findings = []
     for waiver in waivers:
+        if is_change_risk(waiver.rule):
+            findings.append(_finding(cluster, UNUSED, waiver, f"{waiver.rule}: {CHANGE_RISK_MESSAGE}"))
         if waiver.rule in RISK_DOCS:
-            continue  # This waiver applies to a risk of a change, not to a finding.
+            continue  # Only the diff can tell whether a source still needs its waiver.
 
         matches = sum(waiver.matches(subject.rule, subject.name) for subject in subjects)
         if waiver.is_expired(today):
@@ -92,16 +100,16 @@ def waiver_findings(
     return findings
 
 
-def expiry_warnings(environment: Environment, today: datetime.date) -> list[Finding]:
+def expiry_warnings(environments: Sequence[Environment], today: datetime.date) -> list[Finding]:
     """Return a warning for each waiver in its last two weeks. After it expires, synth writes nothing."""
     return [
         synth_warning(
             f"the waiver of {waiver.rule} for {waiver.object} expires on "
             f"{waiver.expires}. After that date, novacron synth fails until you renew the waiver, or fix the "
             "finding and remove the waiver",
-            file=f"fleet/{environment.name}.yaml",
+            file=file,
         )
-        for waiver in environment.waivers
+        for file, waiver in _with_files(environments)
         if waiver.rule not in RISK_DOCS
         and not waiver.is_expired(today)
         and waiver.is_expired(today + EXPIRY_NOTICE)
@@ -115,12 +123,18 @@ def tolerated_expiries(environments: Sequence[Environment], today: datetime.date
             f"the waiver of {waiver.rule} for {waiver.object} expired on "
             f"{waiver.expires}. It still applies, because only overrides have changed. Any other change "
             "fails until you renew the waiver, or fix the finding and remove the waiver",
-            file=f"fleet/{environment.name}.yaml",
+            file=file,
         )
-        for environment in environments
-        for waiver in environment.waivers
+        for file, waiver in _with_files(environments)
         if waiver.rule not in RISK_DOCS and waiver.is_expired(today)
     ]
+
+
+def _with_files(environments: Sequence[Environment]) -> Iterator[tuple[str, Waiver]]:
+    for environment in environments:
+        yield from ((f"fleet/{environment.name}.yaml", waiver) for waiver in environment.own_waivers)
+    if environments:
+        yield from ((f"fleet/{ALL_ENVIRONMENTS}.yaml", waiver) for waiver in environments[0].shared_waivers)
 
 
 def _expired_message(waiver: Waiver, matching: int) -> str:

@@ -7,7 +7,7 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
 from charts_py.contract.settings.waiver import Waiver
-from charts_py.validation.checks.waivers import apply, expiry_warnings, parse_object_id, unwaived_findings
+from charts_py.validation.checks.waivers import expiry_warnings, parse_object_id, unwaived_findings
 
 TODAY = datetime.date(2030, 1, 15)
 OBJECT = ObjectId(group="apps", kind="Deployment", namespace="novacron", name="novacron-api")
@@ -21,8 +21,13 @@ def waiver(rule: str = "image-latest", item: str = str(OBJECT), expires: str = "
     return Waiver(rule=rule, object=item, reason="until the next release", expires=expires)
 
 
+def apply(findings: list[Finding], *waivers: Waiver) -> list[Finding]:
+    environment = Environment(name="test", version="3.0.0", argocd=ArgoCd(), regions=(), waivers=waivers)
+    return unwaived_findings([environment], {"argocd": findings}, TODAY)
+
+
 def after_waivers(findings: list[Finding], *waivers: Waiver) -> list[tuple[str, str, ObjectId]]:
-    unwaived = apply(findings, waivers, today=TODAY, cluster="test")
+    unwaived = apply(findings, *waivers)
     return [(item.rule, item.cluster, item.object) for item in unwaived]
 
 
@@ -45,7 +50,7 @@ def test_expired_waiver_is_reported_and_suppresses_nothing() -> None:
     ]
 
 
-@pytest.mark.parametrize("rule", ["schema", "secret-missing", "role-subject-missing", "quota-too-small"])
+@pytest.mark.parametrize("rule", ["schema", "secret-missing", "role-subject-missing", "data-deleted"])
 def test_waiver_that_matches_nothing_is_reported_for_any_rule(rule: str) -> None:
     assert after_waivers([], waiver(rule=rule)) == [("waiver-unused", "test", OBJECT)]
 
@@ -58,7 +63,7 @@ def test_waiver_that_matches_nothing_is_reported_for_any_rule(rule: str) -> None
     ],
 )
 def test_misspelled_waiver_gets_a_suggestion(misspelled: Waiver, hint: str) -> None:
-    messages = [item.message for item in apply([finding()], [misspelled], today=TODAY, cluster="test")]
+    messages = [item.message for item in apply([finding()], misspelled)]
     assert any(f"available: {hint}" in message for message in messages)
 
 
@@ -82,7 +87,7 @@ def test_waiver_causes_a_warning_in_its_last_two_weeks(expires: str, warned: boo
     lab = Environment(
         name="lab", version="3.0.0", argocd=ArgoCd(), regions=(), waivers=(waiver(expires=expires),)
     )
-    lines = expiry_warnings(lab, TODAY)
+    lines = expiry_warnings([lab], TODAY)
     assert len(lines) == warned
     assert all(f"expires on {expires}" in line.message for line in lines)
 

@@ -97,7 +97,7 @@ def _velero(values: Object, kubeconfig: Path) -> list[Object]:
     (server,) = (each for each in objects if each["kind"] == "Deployment")
     server["spec"]["template"]["spec"]["initContainers"][0]["env"] = values["initContainers"][0]["env"]
 
-    # The page's waiver has the name that the chart gives this binding.
+    # This is the name that the chart gives the binding.
     (binding,) = (each for each in objects if each["kind"] == "ClusterRoleBinding")
     binding["metadata"]["name"] = "velero-server"
     return objects

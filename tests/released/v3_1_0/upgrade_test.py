@@ -1,12 +1,13 @@
 """The upgrade of an unchanged fleet repository of release 3.1.0 deletes nothing and hides no new access."""
 
+import json
 import shutil
 
 import pytest
-import yaml
 
 from charts_py.fleet.read import read_fleet
 from charts_py.output.generator_version import VERSION_FILE, newer_version
+from tests.fakes.waivers import paste_waiver
 from tests.in_process_cli import novacron_output
 from tests.released.data import unpack
 from tests.released.upgrade import assert_no_unreported_access, objects, run_upgrade
@@ -65,14 +66,6 @@ def test_dangers_of_the_upgrade_can_be_waived(upgrade, tmp_path):
     repository = Repository(root=shutil.copytree(upgrade.repository.root, tmp_path / "copy", symlinks=True))
     fail_on = ("diff", "HEAD", "--synth-check", "success", "--fail-on")
     assert repository.novacron(*fail_on, "danger").returncode == 1
-    waivers = [
-        {"rule": risk["rule"], "object": verdict["object"], "reason": "reviewed", "expires": "2999-01-01"}
-        for verdict in upgrade.verdicts
-        for risk in verdict["risks"]
-    ]
-    fleet_file = repository.root / "fleet/lab.yaml"
-    fleet = yaml.safe_load(fleet_file.read_text())
-    fleet_file.write_text(yaml.safe_dump(fleet | {"waivers": [*fleet.get("waivers", ()), *waivers]}))
-    repository.synth()
+    paste_waiver(repository.root, json.loads(repository.novacron(*fail_on, "warning", "--json").stdout))
     diff = repository.novacron(*fail_on, "warning")
     assert diff.returncode == 0, diff.stdout + diff.stderr
