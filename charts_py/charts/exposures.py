@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Final
+from typing import Final, cast
 
 import cdk8s
 import constructs
 import jsii
 
+from charts_py.charts.cluster import FleetManifests
 from charts_py.charts.manifests import (
     Manifests,
     MissingObjectError,
@@ -18,7 +19,7 @@ from charts_py.charts.manifests import (
     replace_manifests,
 )
 from charts_py.contract.exposure import Exposure
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.manifest import Manifest, ObjectId, object_id
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Issuer
 from charts_py.resources.mesh import exposure_policies, exposures
@@ -84,12 +85,13 @@ def expose(
     with contextlib.suppress(RenderError):
         backend = exposures.backend_of(preview(service, "Service")[0].manifest, port)
 
-    route = app.routes[exposure] = Route(service.chart, exposure.route.name, [])
+    chart = _chart_of(region, service, namespace)
+    route = app.routes[exposure] = Route(chart, exposure.route.name, [])
     route.url, route._exposure = str(exposure), exposure
     route._service, route._port, route._ingress = service, port, ingress
     if backend is not None:
         route._set_objects(backend, [])  # The caller may want to patch the route at once.
-    app.add_host(service.chart, issuer, host, publish=publish)
+    app.add_host(chart, issuer, host, publish=publish)
     return route
 
 
@@ -102,6 +104,19 @@ def _service_of(construct: constructs.IConstruct) -> cdk8s.ApiObject:
         listed = ", ".join(each.name for each in services)
         raise ValueError(f"{construct.node.path} has several Services: {listed}. Pass one of its api_objects")
     return services[0]
+
+
+def _chart_of(region: Region, service: cdk8s.ApiObject, namespace: str) -> cdk8s.Chart:
+    """Return the Service's chart. A manifest directory shares its Application with the chart of its name."""
+    if not region.separate_applications or not isinstance(service.node.scope, FleetManifests):
+        return service.chart
+    directories = dict(zip(map(ObjectId.of, region.manifests), region.manifest_directories, strict=False))
+    directory = directories.get(object_id("Service", namespace, service.name))
+    if not directory:
+        return service.chart
+    root = service.node.root
+    chart = root.node.try_find_child(directory)
+    return cdk8s.Chart.of(chart) if chart else cdk8s.Chart(cast("constructs.Construct", root), directory)
 
 
 def _public_issuer(region: Region, host: str) -> Issuer:

@@ -14,6 +14,7 @@ from charts_py.contract.settings.platform import Dns, Issuer, ServiceMesh
 from charts_py.contract.settings.workloads import Api
 from charts_py.resources.network import dns
 from tests.fakes.exposed_fleet import HOST, default_deny, gateway, manifest, team_objects, virtual_service
+from tests.harness.toolchain import BINARIES
 
 API_HOST = "api.example.org"
 REGION = Region(
@@ -89,6 +90,23 @@ def test_yaml_file_stands_for_its_only_service(tmp_path):
     )
 
     assert len(specs(app, "VirtualService", "expose")) == 1
+
+
+@pytest.mark.tools
+def test_helm_release_stands_for_its_only_service(tmp_path):
+    (tmp_path / "templates").mkdir()
+    (tmp_path / "Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.0.0}")
+    service = "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {ports: [{port: 80}]}}"
+    (tmp_path / "templates/service.yaml").write_text(service)
+    app = RegionApp(REGION)
+    chart = cdk8s.Chart(app, "shop", namespace="shop")
+
+    app.core.mesh.expose(
+        cdk8s.Helm(chart, "web", chart=str(tmp_path), helm_executable=str(BINARIES / "helm")), host=HOST
+    )
+
+    (route,) = specs(app, "VirtualService", "expose")
+    assert route["http"][0]["route"][0]["destination"]["host"] == "web.shop.svc.cluster.local"
 
 
 def test_port_is_required_only_if_the_service_has_several():

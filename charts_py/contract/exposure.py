@@ -129,7 +129,7 @@ def route_name(part: ObjectId) -> str:
 
 def exposure_of(manifest: Manifest | None) -> Exposure | None:
     """Return the exposure of a claim. This compares the content, because anyone can copy a name."""
-    if manifest is None or not is_claim_part(ObjectId.of(manifest)):
+    if manifest is None or manifest["kind"] != "VirtualService" or not is_claim_part(ObjectId.of(manifest)):
         return None
     hosts, routes = texts(manifest, "spec", "hosts"), mappings(manifest, "spec", "http")
     if len(hosts) != 1 or len(routes) != 1:
@@ -147,6 +147,17 @@ def exposure_of(manifest: Manifest | None) -> Exposure | None:
         and list(conditions) == uri_matches(path)
     )
     return exposure if is_genuine else None
+
+
+def is_platform_half(manifest: Manifest) -> bool:
+    """Return whether `core` syncs an object for `expose`. An imitation stays with the team that wrote it."""
+    identity = ObjectId.of(manifest)
+    if identity.kind == "NetworkPolicy":
+        return is_claim_part(identity) and list(texts(manifest, "spec", "policyTypes")) == ["Egress"]
+    if identity.kind == "Certificate" and is_host_part(identity):
+        expected = {host_name(host) for host in texts(manifest, "spec", "dnsNames")}
+        return expected == {identity.name} == {text(manifest, "spec", "secretName")}
+    return exposure_of(manifest) is not None or exposed_host(manifest) is not None
 
 
 def exposed_host(manifest: Manifest | None) -> str | None:

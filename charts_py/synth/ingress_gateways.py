@@ -8,7 +8,7 @@ from pathlib import Path
 
 from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd.deployed import Deployed
@@ -68,6 +68,11 @@ class IngressGateways:
         if not pinned:
             return
         current = [each for path in _cluster_paths(region) for each in self._objects.get(path, ())]
+        # The cluster does not get the newest objects of an overridden layer.
+        replaced = {
+            each for layer in self._overridden[region.path] if layer.pinned.objects for each in layer.objects
+        }
+        current = [each for each in current if ObjectId.of(each) not in replaced]
         for finding in added_conflicts(current, pinned):
             problem = f"at the commit of an override, {finding.problem}"
             fix = "choose a commit from after the host changed its owner"

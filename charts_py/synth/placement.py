@@ -10,7 +10,7 @@ from charts_py.charts.component import omitted_objects
 from charts_py.charts.manifests import Synthesized, initial_objects
 from charts_py.charts.region import RegionApp
 from charts_py.contract import exposure, labels, names
-from charts_py.contract.accessors import text
+from charts_py.contract.accessors import identify, text
 from charts_py.contract.argocd.objects import is_crd
 from charts_py.contract.deletion_protection import CRD, with_annotation
 from charts_py.contract.manifest import Manifest, ObjectId
@@ -33,7 +33,6 @@ _PLATFORM_KINDS: Final = (
     *("AuthorizationPolicy", "NetworkPolicy"),
     *("Database", "DatabaseRole", "ExternalSecret", "Password", "Role", "RoleBinding"),
 )
-_EXPOSURE_KINDS: Final = ("Certificate", "Gateway", "NetworkPolicy", "VirtualService")
 _PLATFORM_NAMESPACES: Final = (names.NAMESPACE, names.MONITORING_NAMESPACE)
 
 
@@ -228,10 +227,7 @@ def _is_platform_side(region: Region, item: Synthesized) -> bool:
     """
     if not (region.runtime and region.separate_applications) or item.original is None:
         return False
-    identity = ObjectId.of(item.original)
-    if identity.kind in _EXPOSURE_KINDS and (
-        exposure.is_claim_part(identity) or exposure.is_host_part(identity)
-    ):
+    if identify(item.manifest) and exposure.is_platform_half(item.manifest):
         return True
     return text(item.manifest, "kind") in _PLATFORM_KINDS and text(
         item.manifest, "metadata", "namespace"

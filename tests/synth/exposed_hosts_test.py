@@ -3,7 +3,17 @@
 import pytest
 import yaml
 
-from tests.fakes.exposed_fleet import EXPOSE, HOST, ExposedFleet, expose_service, gateway, virtual_service
+from charts_py.contract.exposure import host_name
+from tests.fakes.exposed_fleet import (
+    EXPOSE,
+    HOST,
+    ExposedFleet,
+    expose_service,
+    gateway,
+    manifest,
+    team_objects,
+    virtual_service,
+)
 from tests.in_process_cli import novacron
 
 pytestmark = pytest.mark.slow
@@ -171,6 +181,51 @@ def test_hand_written_gateway_has_a_load_balancer_while_git_or_an_override_has_i
 
     fleet.set_teams(shop="", blog=EXPOSE)
     assert f"at the commit of an override, it serves {HOST}" in synth_error(fleet)
+
+
+def test_core_can_roll_back_to_the_previous_owner_of_a_host(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE, blog="")
+    fleet.set_teams(shop="", blog=EXPOSE)
+    fleet.commit()
+
+    fleet.override("core", "HEAD^")
+
+    assert novacron(fleet, "synth").returncode == 0
+
+
+def test_route_for_a_service_in_a_manifest_directory_belongs_to_that_team(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop="")
+    fleet.set_directory("blog", *team_objects("blog"))
+    fleet.set_teams(shop=EXPOSE.replace("web", 'app.core.fleet_manifests.object("Service")'))
+    fleet.commit()
+
+    assert kinds(fleet, "one/app/blog") == ["VirtualService"]
+    assert kinds(fleet, "one/core/app/blog") == ["Certificate", "Gateway", "VirtualService"]
+
+
+def test_imitation_of_a_hosts_certificate_crosses_the_teams_boundary(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop="")
+    name = host_name(HOST)
+    spec = {"secretName": name, "dnsNames": ["bank.example.com"], "issuerRef": {"name": "letsencrypt"}}
+    certificate = manifest("cert-manager.io/v1", "Certificate", f"istio-system/{name}", spec)
+
+    fleet.set_teams(shop=f'Manifests(web.chart, "own", [{certificate!r}])')
+    fleet.commit()
+
+    assert fleet.grants() == {}
+    assert ("danger", "more-rights") in fleet.risks()
+
+
+def test_shared_application_reports_an_exposure_and_its_removal_once(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop="")
+    with fleet.editing() as settings:
+        settings["applications"] = "shared"
+    fleet.commit()
+
+    for call, risk in ((EXPOSE, EXPOSED), ("", ("warning", "route-removed"))):
+        fleet.set_teams(shop=call)
+        fleet.commit()
+        assert fleet.risks() == [risk]
 
 
 def set_service(fleet, service):

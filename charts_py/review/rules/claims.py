@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from charts_py.contract.exposure import (
     WHOLE_HOST,
     Exposure,
-    exposed_host,
     exposure_of,
     host_name,
     is_claim_part,
@@ -65,11 +64,6 @@ def _services(route: Manifest | None) -> set[str]:
     if route is None:
         return set()
     return {f"port {each.port} of {each.service}" for _, each in backends(ObjectId.of(route), route)}
-
-
-def is_claim_or_host(manifest: Manifest | None) -> bool:
-    """Return whether an object is the platform's half of an exposure, which serves nothing on its own."""
-    return exposure_of(manifest) is not None or exposed_host(manifest) is not None
 
 
 def ends_with_route(review: ObjectReview, cluster: ClusterChange) -> bool:

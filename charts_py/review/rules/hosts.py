@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract.accessors import sequence, string_set, text, value_at
+from charts_py.contract.exposure import is_platform_half
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import APPLICATION, ObjectReview
 from charts_py.review.rule_registry import on_apply
-from charts_py.review.rules.claims import is_claim_or_host
 from charts_py.review.rules.exposure import AUTHENTICATE_ADVICE, is_expected, is_private
 from charts_py.validation.checks.route_backends import HTTP_PROXY, INGRESS, ISTIO_GATEWAY, VIRTUAL_SERVICE
 
@@ -91,8 +91,8 @@ def _moved_hosts(cluster: ClusterChange) -> tuple[_ScopedHosts, _ScopedHosts]:
 def served_hosts(review: ObjectReview, manifest: Manifest | None) -> set[str]:
     """Return the host names that a version of the object serves to clients outside the cluster."""
     names: set[str] = set()
-    if is_claim_or_host(manifest):
-        return names  # `claims.py` reports these.
+    if manifest is not None and is_platform_half(manifest):
+        return names  # It serves nothing without a route, which `claims.py` reports.
     if review.is_a(INGRESS):
         names = {str(value_at(rule, "host") or "*") for rule in sequence(manifest, "spec", "rules")}
         names |= {"*"} if value_at(manifest, "spec", "defaultBackend") else set()

@@ -31,6 +31,7 @@ class _Server(NamedTuple):
     host: str
     port: int | None
     protocol: str
+    address: str
 
     @property
     def has_tls(self) -> bool:
@@ -46,7 +47,8 @@ def _servers(gateway: Manifest) -> Iterator[_Server]:
     for field, server in entries(gateway, "spec.servers[]"):
         port, protocol = number(server, "port", "number"), text(server, "port", "protocol").upper()
         for entry in texts(server, "hosts"):
-            yield _Server(identity, selector, field, entry.rpartition("/")[2].lower(), port, protocol)
+            host = entry.rpartition("/")[2].lower()
+            yield _Server(identity, selector, field, host, port, protocol, text(server, "bind"))
 
 
 def gateway_hosts(gateway: Manifest) -> set[str]:
@@ -188,10 +190,11 @@ def gateway_host_repeated(view: ClusterView) -> Iterator[Finding]:
         if not is_platform_gateway(gateway):  # `host-taken` protects those.
             servers += [server for server in _servers(gateway) if server.has_tls]
 
-    for same in group_by(servers, lambda server: (server.host, server.port)).values():
+    for same in group_by(servers, lambda server: (server.host, server.address, server.port)).values():
         for first, second in combinations(same, 2):
             if first.gateway != second.gateway and first.shares_pods_with(second):
                 problem = (
                     f"{first.gateway} also serves {first.host} on port {first.port}, so only one can work"
                 )
-                yield violation(second.gateway, second.field, problem, _SHARE, target=first.gateway)
+                fix = "use another host, or bind the routes of both to one Gateway"
+                yield violation(second.gateway, second.field, problem, fix, target=first.gateway)
