@@ -35,6 +35,7 @@ _DERIVED_FIELDS = frozenset(
         "neighbors",
         "listed_add_ons",
         "has_gateways",
+        "is_postgresql_origin",
         "add_on_objects",
         "synced_by_argocd",
         "separate_applications",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from functools import partial
 
 import cdk8s
@@ -12,10 +13,12 @@ from charts_py.charts.connectable import Connectable
 from charts_py.charts.credentials import Credentials, add_account
 from charts_py.charts.exposures import Route, expose
 from charts_py.charts.manifests import MissingObjectError
+from charts_py.charts.user_workloads import kind_of, omit, workload_of
 from charts_py.contract import names
 from charts_py.contract.access import flows, ports
 from charts_py.resources.credentials import postgresql as postgresql_accounts
 from charts_py.resources.credentials import redis as redis_accounts
+from charts_py.resources.credentials import store_entries
 from charts_py.resources.network.clients import Server, jaeger, server_of
 
 
@@ -55,19 +58,48 @@ class Postgresql(Connectable):
         """The `host:port` of the read-only replicas."""
         return f"{names.POSTGRESQL}-ro.{names.NAMESPACE}.svc:{ports.POSTGRESQL.number}"
 
-    def add_database(self, workload: constructs.IConstruct, name: str = "app") -> Credentials:
+    def add_database(
+        self,
+        workload: constructs.IConstruct,
+        name: str = "app",
+        *,
+        env: Mapping[str, str] | None = None,
+        mount: str | None = None,
+        containers: Sequence[str] | None = None,
+    ) -> Credentials:
         """Give a workload its own database and role, a Secret with the credentials, and network access.
+
+        A standby region omits the workload if it is a Job, because a migration would fail there.
 
         Args:
             workload: A workload, as for `allow_from`.
             name: Distinguishes the databases of one namespace. Workloads of one chart that pass the same
                 name share a database.
+            env: The Secret's key for each variable, as in `{"DATABASE_URL": "uri"}`. It replaces a variable
+                of the same name.
+            mount: A directory for the Secret's keys as files. Unless a container sets them, it also gets
+                `PGSSLMODE` and `PGSSLROOTCERT`, with which libpq verifies the server.
+            containers: The containers that get `env` and `mount`. By default, all do, including init
+                containers.
 
         Raises:
             MissingObjectError: The region lacks `postgresql` or `secrets`.
-            ValueError: The name is not valid, or the workload has no namespace.
+            ValueError: An argument is not valid, or the workload has no namespace.
         """
-        return add_account(self, workload, name, partial(postgresql_accounts.manifests, self.region))
+        target = workload_of(workload)
+        database = add_account(
+            self,
+            target,
+            name,
+            partial(postgresql_accounts.manifests, self.region),
+            env=env,
+            mount=mount,
+            containers=containers,
+            defaults=postgresql_accounts.tls_variables(mount) if mount else None,
+        )
+        if postgresql_accounts.is_standby(self.region) and kind_of(target) == "Job.batch":
+            omit(target)
+        return database
 
     def _server(self) -> Server:
         return server_of(self.region, flows.POSTGRESQL_WORKLOADS, ports.POSTGRESQL)
@@ -94,23 +126,35 @@ class Redis(Connectable):
         """The `host:port` where cluster clients discover the shards."""
         return f"{names.REDIS}-leader.{names.NAMESPACE}.svc:{ports.REDIS.number}"
 
-    def add_user(self, workload: constructs.IConstruct, name: str = "app") -> Credentials:
+    def add_user(
+        self,
+        workload: constructs.IConstruct,
+        name: str = "app",
+        *,
+        env: Mapping[str, str] | None = None,
+        mount: str | None = None,
+        containers: Sequence[str] | None = None,
+    ) -> Credentials:
         """Give a workload its own user and key prefix, a Secret with the credentials, and network access.
 
         Args:
             workload: A workload, as for `allow_from`.
             name: Distinguishes the users of one namespace. Workloads of one chart that pass the same name
                 share a user.
+            env: As for `add_database`.
+            mount: A directory for the Secret's keys as files.
+            containers: As for `add_database`.
 
         Raises:
             MissingObjectError: The region lacks `redis.users`.
-            ValueError: The name is not valid, or the workload has no namespace.
+            ValueError: An argument is not valid, or the workload has no namespace.
         """
         if self.region.redis is None or not self.region.redis.users:
             raise MissingObjectError(
                 f"cannot add a Redis user: set redis.users to true for {self.region.path} in the fleet file"
             )
-        return add_account(self, workload, name, redis_accounts.manifests)
+        target, resources = workload_of(workload), redis_accounts.manifests
+        return add_account(self, target, name, resources, env=env, mount=mount, containers=containers)
 
     def _server(self) -> Server:
         return server_of(self.region, [flows.REDIS], ports.REDIS)
@@ -211,10 +255,32 @@ class Secrets(BuiltIn):
         """The ExternalSecrets."""
         return self.objects("ExternalSecret")
 
-    def _disabled_reason(self) -> str:
-        if self.region.secrets is None:
-            return super()._disabled_reason()
-        return f"`secrets.store` names an existing store, and {self.region.path} needs no Secret from it"
+    def add_secret(
+        self,
+        workload: constructs.IConstruct,
+        name: str,
+        *,
+        env: Mapping[str, str] | None = None,
+        mount: str | None = None,
+        containers: Sequence[str] | None = None,
+    ) -> Credentials:
+        """Give a workload one of its namespace's entries of the secret store. `novacron secrets` lists them.
+
+        Without `env` and `mount`, each key of the entry becomes a variable of the same name.
+
+        Args:
+            workload: A workload, as for `allow_from`.
+            name: Distinguishes the entries of one namespace.
+            env: As for `add_database`.
+            mount: A directory for the entry's keys as files.
+            containers: As for `add_database`.
+
+        Raises:
+            MissingObjectError: The region lacks `secrets`.
+            ValueError: An argument is not valid, or the workload has no namespace.
+        """
+        target, resources = workload_of(workload), partial(store_entries.manifests, self.region)
+        return add_account(self, target, name, resources, env=env, mount=mount, containers=containers)
 
 
 class Backup(BuiltIn):

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import cdk8s
 import constructs
 
 from charts_py.charts.component import BuiltIn
 from charts_py.charts.connections import connect
 from charts_py.charts.manifests import Manifests, MissingObjectError
+from charts_py.charts.user_workloads import workload_of
 from charts_py.resources.network import clients
 
 
@@ -25,7 +25,8 @@ class Connectable(BuiltIn):
         synthesis.
 
         Args:
-            workload: A cdk8s-plus workload, or the `ApiObject` of a Pod or of an object with a pod template.
+            workload: A cdk8s-plus workload, the `ApiObject` of a Pod or of an object with a pod template, or
+                a construct with one workload, such as a `cdk8s.Helm`.
             egress: Whether to add an egress NetworkPolicy for this connection and for DNS. By default, it
                 is added only if a NetworkPolicy in the app restricts the egress of these pods. Pass True if
                 such a policy is managed elsewhere.
@@ -40,7 +41,7 @@ class Connectable(BuiltIn):
         """
         if not self._entries:
             raise MissingObjectError(f"cannot allow access to {self.node.path}: {self._missing_reason('')}")
-        return connect(cdk8s.ApiObject.of(workload), self.region, self._server(), egress=egress)
+        return connect(workload_of(workload), self.region, self._server(), egress=egress)
 
     def _server(self) -> clients.Server:
         raise NotImplementedError

@@ -12,6 +12,7 @@ import constructs
 import jsii
 
 from charts_py.charts.manifests import Manifests, RenderError, current_synthesis, preview, replace_manifests
+from charts_py.charts.user_workloads import omitted_paths
 from charts_py.contract.labels import INJECT
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
@@ -102,6 +103,9 @@ class _AppConnections:
         problems = []
         by_connection: dict[Connection, clients.Client] = {}
         for connection in self.connections.values():
+            if add_sidecars and connection._workload_path in omitted_paths(self._root):
+                replace_manifests(connection, [])
+                continue
             try:
                 by_connection[connection] = _read_client(connection._workload, connection._server)
             except clients.ClientError as error:

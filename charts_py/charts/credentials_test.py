@@ -57,7 +57,7 @@ def test_standby_region_gets_the_role_but_no_database_object(region):
 
 
 def test_team_reads_only_its_password_and_a_copy_of_the_ca_certificate(region):
-    app = RegionApp(region)
+    app = RegionApp(replace(region, is_postgresql_origin=None))
     database = app.core.postgresql.add_database(workload(app, "orders"))
     assert (database.secret_name, database.username) == ("postgresql-app", "orders_app")
     assert app.core.postgresql.add_database(workload(app, "orders", "worker")) is database
@@ -76,6 +76,24 @@ def test_team_reads_only_its_password_and_a_copy_of_the_ca_certificate(region):
     assert (database_spec["owner"], database_spec["databaseReclaimPolicy"]) == ("orders_app", "retain")
     assert sum(manifest["kind"] == "NetworkPolicy" for manifest in objects.values()) == 2
     assert "Secret" not in {manifest["kind"] for manifest in objects.values()}
+
+
+def test_team_reads_only_a_copy_of_its_entry_and_the_store_admits_no_more_namespaces(region):
+    app = RegionApp(region)
+    secret = app.core.secrets.add_secret(workload(app, "orders"), "payments")
+    objects = objects_of(app, "orders")
+    original = objects["ExternalSecret.external-secrets.io novacron/secrets.orders.payments"]["spec"]
+    assert original["secretStoreRef"] == {"kind": "ClusterSecretStore", "name": "novacron"}
+    assert original["dataFrom"] == [
+        {"extract": {"key": "novacron_production_us-east-1_team__orders_payments"}}
+    ]
+    (rule,) = objects["Role.rbac.authorization.k8s.io novacron/secrets.orders.payments"]["rules"]
+    assert (rule["verbs"], rule["resourceNames"]) == (["get"], ["secrets.orders.payments"])
+    copy = objects[f"ExternalSecret.external-secrets.io orders/{secret.secret_name}"]["spec"]
+    assert copy["secretStoreRef"]["kind"] == "SecretStore"
+    assert copy["dataFrom"] == [{"extract": {"key": "secrets.orders.payments"}}]
+    (conditions,) = app.core.secrets.store.to_json()["spec"]["conditions"]
+    assert "orders" not in conditions["namespaces"]
 
 
 def test_namespaces_with_similar_names_get_different_accounts(region):

@@ -119,6 +119,11 @@ def replace_manifests(construct: Manifests, manifests: Sequence[Manifest]) -> No
         jsii.sinvoke(Manifests, "replaceManifests", [construct, message])
 
 
+def set_final_patches(target: cdk8s.ApiObject, patches: Sequence[tuple[str, str, object]]) -> None:
+    """Replace the `(operation, path, value)` patches that apply after all of the object's own."""
+    jsii.sinvoke(Manifests, "setFinalPatches", [target, msgspec.json.encode(patches).decode()])
+
+
 class _Entry(NamedTuple):
     """A manifest and the number by which Python and Node.js refer to it."""
 

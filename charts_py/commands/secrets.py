@@ -5,20 +5,28 @@ from __future__ import annotations
 import argparse
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
+from pathlib import Path
 from typing import Final
 
 from charts_py.commands import ROOT_OPTION, exit_codes
+from charts_py.contract import names, path_checks
 from charts_py.contract.external import ExternalObject, SecretContent
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.program.wording import align_columns
 from charts_py.contract.region import Region
+from charts_py.contract.repository import GENERATED
 from charts_py.contract.settings.platform import Secrets
 from charts_py.fleet.read import read_regions
+from charts_py.generated_files.region_files import read_region_manifests
+from charts_py.generated_files.team_entries import keys_in_use, team_entries
 from charts_py.resources import external_secrets
 from charts_py.resources.argocd.add_ons import helm_releases
+from charts_py.resources.credentials.accounts import STORE_SERVICE
+from charts_py.resources.credentials.postgresql import SEED_KEY
 from charts_py.resources.prerequisites.add_on_credentials import add_on_secrets, required_identities
 from charts_py.resources.prerequisites.externals import required_issuers, user_provided_secrets
+from charts_py.resources.secret_store import remote_key
 from charts_py.synth.streams import print_json, print_output
 
 HELP = "list the passwords and keys that you must provide, and where to store them"
@@ -60,22 +68,47 @@ def run(arguments: argparse.Namespace) -> int:
         available = ", ".join(each.path for each in regions)
         raise UserError(f"region {arguments.region} does not exist; available regions: {available}")
     if arguments.json:
-        print_json([asdict(each) for region in selected for each in required_secrets(region)])
+        print_json([asdict(each) for region in selected for each in required_secrets(arguments.root, region)])
     else:
-        print_output("\n\n".join(_format_region(region) for region in selected))
+        print_output("\n\n".join(_format_region(arguments.root, region) for region in selected))
     return exit_codes.OK
 
 
-def required_secrets(region: Region) -> Iterator[RequiredSecret]:
+def required_secrets(root: Path, region: Region) -> Iterator[RequiredSecret]:
     of_runtime = {secret.identity: secret for secret in user_provided_secrets(region)}
     for secret in of_runtime.values():
         yield _required_secret(region, secret, region.secrets)
+    yield from _app_secrets(root, region)
 
     installed = {release.chart.release_name: release.values for release in helm_releases(region)}
     of_add_ons = {secret.identity: secret for secret in add_on_secrets(region, installed)}
     for identity, secret in of_add_ons.items():
         if identity not in of_runtime:
             yield _required_secret(region, secret, store=None)
+
+
+def _app_secrets(root: Path, region: Region) -> Iterator[RequiredSecret]:
+    """Yield the entries that the user's app needed in the last `novacron synth`."""
+    if region.secrets is None or not any(path_checks.rglob(root / GENERATED / region.path, "*.yaml")):
+        return
+    manifests = read_region_manifests(root, region.path).values()
+    for account, entry in team_entries(manifests):
+        if account.service == STORE_SERVICE:
+            namespace, name, keys = account.namespace, account.secret_name, keys_in_use(account, manifests)
+            owner = f"the team of the namespace {namespace}"
+        else:
+            namespace, name, keys = names.NAMESPACE, account.platform_name, (SEED_KEY,)
+            owner = "you, with the same contents for a PostgreSQL standby and its source"
+        yield RequiredSecret(
+            region=region.path,
+            namespace=namespace,
+            name=name,
+            type=SecretContent.type,
+            keys=keys,
+            owner=owner,
+            store=external_secrets.describe_store(region, region.secrets),
+            entry=entry,
+        )
 
 
 def _required_secret(region: Region, secret: ExternalObject, store: Secrets | None) -> RequiredSecret:
@@ -88,12 +121,12 @@ def _required_secret(region: Region, secret: ExternalObject, store: Secrets | No
         keys=content.keys,
         owner=secret.owner,
         store=None if store is None else external_secrets.describe_store(region, store),
-        entry=None if store is None else external_secrets.remote_key(region, secret.name),
+        entry=None if store is None else remote_key(region, secret.name),
     )
 
 
-def _format_region(region: Region) -> str:
-    by_store = group_by(required_secrets(region), lambda secret: secret.store)
+def _format_region(root: Path, region: Region) -> str:
+    by_store = group_by(required_secrets(root, region), lambda secret: secret.store)
     sections = [_format_table(store, secrets) for store, secrets in by_store.items()]
     if not sections:
         sections.append("you do not need to provide any Secrets")

@@ -313,6 +313,9 @@ class Region(FleetSettings):
     postgresql_origin: Archive | None = optional(
         "Archive of the PostgreSQL cluster that this region replicates, or was promoted from.", "none"
     )
+    is_postgresql_origin: bool | None = optional(
+        "Whether another region replicates this region's PostgreSQL, or was promoted from it.", "false"
+    )
     position: int = setting("Zero-based index of the region in the fleet file.", default=0, minimum=0)
     members: tuple[ClusterRegion, ...] = setting(
         "All regions of the environment. Set only in the home region, whose cluster holds the "

@@ -18,6 +18,7 @@ def link_regions(regions: Sequence[Region], home: str) -> tuple[Region, ...]:
     backups = list(_cross_region_backups(regions))
     vm_hosts = _vm_hosts_by_target(regions)
     archives = {region.name: archive for region in regions if (archive := local_archive(region))}
+    origins = {region.postgresql.origin for region in regions if region.postgresql}
 
     linked = []
     for region in regions:
@@ -29,6 +30,8 @@ def link_regions(regions: Sequence[Region], home: str) -> tuple[Region, ...]:
             region = replace(region, vm_hosts=tuple(vm_hosts[region.name].values()))
         if region.postgresql and region.postgresql.origin:
             region = replace(region, postgresql_origin=archives.get(region.postgresql.origin))
+        if region.name in origins:
+            region = replace(region, is_postgresql_origin=True)
         if region.name == home:
             region = replace(region, members=tuple(map(_cluster_member, regions)))
         linked.append(region)

@@ -1,7 +1,8 @@
 """Recognize the teams' access grants among the generated files.
 
-A *grant* is an account of `add_user` or `add_database`, one policy of `allow_from`, or the claim of `expose`.
-If the chart has its own Application, `core` syncs the grant, independently of the workload that needs it.
+A *grant* is an account of `add_user`, `add_database` or `add_secret`, one policy of `allow_from`, or the
+claim of `expose`. If the chart has its own Application, `core` syncs the grant, independently of the workload
+that needs it.
 """
 
 from __future__ import annotations
@@ -37,11 +38,11 @@ GROUP_BY_KIND: Final = {
 
 MISSING_ACCESS: Final = "the override of {layer} runs a release that needs access that core does not have"
 RESTORE_ADVICE: Final = (
-    "unless the access was revoked on purpose, restore the call of add_user, add_database, allow_from or "
-    "expose in the app, and remove any patch or override of core that withholds it"
+    "unless the access was revoked on purpose, restore the call that grants it, such as add_database, in "
+    "the app, and remove any patch or override of core that withholds it"
 )
 
-_ACCOUNT_NAME: Final = re.compile(r"((?:postgresql|redis)\.[^.]+\.[^.]+)(?:\.ca)?")
+_ACCOUNT_NAME: Final = re.compile(r"((?:postgresql|redis|secrets)\.[^.]+\.[^.]+)(?:\.ca)?")
 _POLICY_NAME: Final = re.compile(r"novacron-[a-z-]+-from-.+\.[^.]+\.[^.]+")
 _FILE: Final = re.compile(rf"{GENERATED}/([^/]+/[^/]+)/core/({names.APP_PART}/[^/]+)/[^/]+")
 _RECORD_LINE: Final = re.compile(rf"(kept|revoked) ({'|'.join(GROUP_BY_KIND)})/([a-z0-9-]+)/([a-z0-9.-]+)")

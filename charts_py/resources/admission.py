@@ -45,13 +45,14 @@ def validating_policy(
     conditions: Mapping[str, str] | None = None,
     variables: Mapping[str, str] | None = None,
     namespaces: Sequence[str] = (names.NAMESPACE,),
+    exempt_namespaces: Sequence[str] = (),
     failure_policy: str = "Fail",
     **metadata: Any,
 ) -> list[Manifest]:
     """Return a policy and binding that deny `requests` in `namespaces` unless all `validations` pass.
 
     `conditions` and `variables` map names to CEL expressions. `metadata` is passed to `manifest`.
-    Cluster-scoped resources need no `namespaces`.
+    Cluster-scoped resources need no `namespaces`. With `exempt_namespaces`, all other namespaces match.
     """
     policy = {
         "failurePolicy": failure_policy,
@@ -60,6 +61,8 @@ def validating_policy(
         "validations": list(validations),
     }
     scope = {"matchResources": _match_namespaces(namespaces)} if namespaces else {}
+    if exempt_namespaces:
+        scope = {"matchResources": _select_namespaces("NotIn", exempt_namespaces)}
     binding = {"validationActions": ["Deny"], **scope}
     return _with_binding("Validating", name, policy, binding, **metadata)
 
@@ -123,5 +126,9 @@ def _expressions(**fields: Mapping[str, str] | None) -> dict[str, list[dict[str,
 def _match_namespaces(namespaces: Sequence[str]) -> dict[str, Any]:
     if len(namespaces) == 1:
         return {"namespaceSelector": {"matchLabels": {labels.NAMESPACE_NAME: namespaces[0]}}}
-    expression = {"key": labels.NAMESPACE_NAME, "operator": "In", "values": list(namespaces)}
+    return _select_namespaces("In", namespaces)
+
+
+def _select_namespaces(operator: str, namespaces: Sequence[str]) -> dict[str, Any]:
+    expression = {"key": labels.NAMESPACE_NAME, "operator": operator, "values": list(namespaces)}
     return {"namespaceSelector": {"matchExpressions": [expression]}}

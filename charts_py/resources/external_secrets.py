@@ -14,9 +14,11 @@ from charts_py.contract.external import ExternalObject, SecretContent
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Secrets
+from charts_py.resources import secret_store_policy
 from charts_py.resources.credentials.accounts import API_VERSION
 from charts_py.resources.objects import add_on
 from charts_py.resources.prerequisites.externals import user_provided_secrets
+from charts_py.resources.secret_store import remote_key, store_reference
 
 REFRESH_INTERVAL: Final = "1h"
 """The longest time until a changed entry reaches its Secret."""
@@ -33,13 +35,8 @@ def manifests(region: Region) -> list[Manifest]:
         return []
     secrets = user_provided_secrets(region)
     stores = [] if settings.store is not None else [_store(region, settings, secrets)]
-    return [*stores, *(_external_secret(region, settings, each) for each in secrets)]
-
-
-def remote_key(region: Region, name: str) -> str:
-    """Return the name of a Secret's entry in the secret store. It has no dots, which Google rejects."""
-    prefix = region.secrets.prefix if region.secrets is not None else None
-    return f"{prefix or f'{names.PRODUCT}_{region.environment}_{region.name}_'}{name.replace('.', '_')}"
+    policies = secret_store_policy.manifests(region, secrets)
+    return [*stores, *(_external_secret(region, each) for each in secrets), *policies]
 
 
 def describe_store(region: Region, settings: Secrets) -> str:
@@ -81,12 +78,12 @@ def _provider(region: Region, settings: Secrets) -> dict[str, Any]:
     }
 
 
-def _external_secret(region: Region, settings: Secrets, secret: ExternalObject) -> Manifest:
+def _external_secret(region: Region, secret: ExternalObject) -> Manifest:
     content = secret.content or SecretContent()
     key = remote_key(region, secret.name)
     spec: dict[str, Any] = {
         "refreshInterval": REFRESH_INTERVAL,
-        "secretStoreRef": {"kind": "ClusterSecretStore", "name": settings.store or names.SECRET_STORE},
+        "secretStoreRef": store_reference(region),
     }
     # The secret store has the values, and a backup would expose them to readers of the bucket.
     template: dict[str, Any] = {"metadata": {"labels": {labels.NO_BACKUP: "true"}}}

@@ -8,6 +8,7 @@ from charts_py.contract.settings.platform import AwsSecretsManager, Issuer, Secr
 from charts_py.contract.settings.workloads import Api
 from charts_py.resources import external_secrets
 from charts_py.resources.prerequisites.externals import externals, user_provided_secrets
+from charts_py.resources.secret_store import remote_key
 from tests.lab import lab
 
 AWS = Secrets(aws=AwsSecretsManager(region="eu-west-1"))
@@ -61,10 +62,7 @@ def test_existing_cluster_secret_store_is_referenced_and_not_generated() -> None
 
 def test_regions_with_the_same_prefix_share_remote_keys() -> None:
     shared = replace(AWS, prefix="novacron-")
-    names = {
-        external_secrets.remote_key(replace(LAB, name=name, secrets=shared), "registry")
-        for name in ("a", "b")
-    }
+    names = {remote_key(replace(LAB, name=name, secrets=shared), "registry") for name in ("a", "b")}
     assert names == {"novacron-registry"}
 
 

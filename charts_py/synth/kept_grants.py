@@ -203,7 +203,7 @@ def _can_sync(region: Region, grant: Grant, namespaces: Collection[str]) -> bool
         return False
     if grant.name.startswith("redis."):
         return region.redis is not None and bool(region.redis.users)
-    return region.postgresql is not None
+    return region.postgresql is not None or not grant.name.startswith("postgresql.")
 
 
 def _kept_files(removed: Sequence[CommittedGrant], built: BuildResult) -> dict[str, StoredObject]:

@@ -20,6 +20,7 @@ from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_ki
 from charts_py.output.file_names import directory_name
 from charts_py.resources.additions import is_omitted, with_additions
 from charts_py.resources.argocd.layers import application_layer
+from charts_py.resources.credentials.recognition import may_read_foreign_secrets
 from charts_py.resources.prerequisites.region_add_ons import add_on_crds
 from charts_py.resources.region_layers import LAYERS
 from charts_py.synth.delete_hooks import is_helm_delete_hook, without_helm_delete_types
@@ -223,15 +224,19 @@ def _is_platform_side(region: Region, item: Synthesized) -> bool:
     """Return whether NovaCron generated the object for a chart in one of the platform's namespaces.
 
     An example is the NetworkPolicy of `allow_from`. The `core` Application syncs such an object, so that the
-    chart's AppProject needs no access to those namespaces.
+    chart's AppProject needs no access to those namespaces. A hand-written object that could read other teams'
+    Secrets stays in the chart's Application, where it crosses the team's boundary.
     """
     if not (region.runtime and region.separate_applications) or item.original is None:
         return False
     if identify(item.manifest) and exposure.is_platform_half(item.manifest):
         return True
-    return text(item.manifest, "kind") in _PLATFORM_KINDS and text(
-        item.manifest, "metadata", "namespace"
-    ) in (*_PLATFORM_NAMESPACES, region.monitoring.namespace)
+    namespace = text(item.manifest, "metadata", "namespace")
+    return (
+        text(item.manifest, "kind") in _PLATFORM_KINDS
+        and namespace in (*_PLATFORM_NAMESPACES, region.monitoring.namespace)
+        and not may_read_foreign_secrets(region, item.manifest)
+    )
 
 
 def _directory(path: str, *, in_core: bool) -> str:

@@ -12,6 +12,7 @@ import re
 import secrets
 from typing import Final
 
+from charts_py.resources.credentials.postgresql import PASSWORDS_ENTRY
 from tests.fakes.schemaless_crd import schemaless_crd
 from tests.harness.kubectl import Kubectl, Object, is_ready
 
@@ -25,6 +26,9 @@ _KINDS: Final = {
     "Password": ("generators.external-secrets.io", "v1alpha1"),
 }
 _READY: Final = json.dumps({"status": {"conditions": [{"type": "Ready", "status": "True", "message": ""}]}})
+
+_STORED_PASSWORDS: Final[dict[str, str]] = {}
+"""The entry that a standby shares with its source. It gets the source's passwords, which syncs first."""
 
 _Secrets = dict[tuple[str, str], dict[str, str]]
 """The decoded data of Secrets, by namespace and name."""
@@ -66,7 +70,7 @@ def _write_secret(kubectl: Kubectl, external: Object, existing: _Secrets) -> boo
     namespace, name = key = _key(external)
     spec = external["spec"]
     # There is no secret store, so the scenarios create these Secrets with the commands of the guides.
-    if spec.get("secretStoreRef", {}).get("kind") == "ClusterSecretStore":
+    if spec.get("secretStoreRef", {}).get("kind") == "ClusterSecretStore" and not _reads_passwords(spec):
         return key in existing
     if spec.get("refreshPolicy") == "CreatedOnce" and key in existing:
         return True
@@ -105,4 +109,12 @@ def _render(kubectl: Kubectl, external: Object, existing: _Secrets) -> dict[str,
             data[item["key"]] = existing[namespace, source["secret"]["name"]][item["key"]]
     for key, text in template.get("data", {}).items():
         data[key] = re.sub(r"\{\{ \.(\w+) \}\}", lambda match: variables[match[1]], text)
+    if _reads_passwords(spec) and "password" in data:
+        current = existing.get(_key(external), {}).get("password", variables["password"])
+        data["password"] = _STORED_PASSWORDS.setdefault(data["username"], current)
     return data
+
+
+def _reads_passwords(spec: Object) -> bool:
+    keys = (each.get("extract", {}).get("key", "") for each in spec.get("dataFrom", []))
+    return any(key.endswith(PASSWORDS_ENTRY) for key in keys)

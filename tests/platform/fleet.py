@@ -73,7 +73,7 @@ class Fleet:
         self.write_app(with_database=True)
 
     def write_app(self, *, with_database: bool) -> None:
-        call = guides.snippet("postgresql", "python", "add_database(web)") if with_database else ""
+        call = guides.snippet("postgresql", "python", "add_database(web") if with_database else ""
         statements = f"{call}return app\n"
         (self.root / "fleet" / "app" / "main.py").write_text(_APP + textwrap.indent(statements, "    "))
 

@@ -99,6 +99,7 @@ def check_follows(platform: Platform, standby: Kubectl) -> None:
     reader = Client(kubectl=standby, pod=standby.items("pods", "-n", TEAM_NAMESPACE)[0]["metadata"]["name"])
     url = database.shared_user_url(standby, "ro")
     check_contains("read-only transaction", reader.error("CREATE TABLE notes ()", url))
+    wait_for("the team's login works in the standby", lambda: not reader.error(database.SELECT_ROWS))
 
 
 def promote(platform: Platform, standby: Kubectl) -> None:

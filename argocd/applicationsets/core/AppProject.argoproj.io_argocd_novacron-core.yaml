@@ -123,6 +123,9 @@ spec:
     name: novacron-postgresql-rebuilds
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
+    name: novacron-secret-store
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicy
     name: novacron-vms
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
@@ -151,6 +154,9 @@ spec:
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-postgresql-rebuilds
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicyBinding
+    name: novacron-secret-store
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-vms

@@ -2,29 +2,34 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from charts_py.contract import labels, names
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.accessors import mapping
+from charts_py.contract.manifest import Manifest, ObjectId, object_id
 from charts_py.contract.schema.patterns import DNS_LABEL
 from charts_py.contract.schema.setting import matches
 from charts_py.resources import rbac
 from charts_py.resources.objects import add_on
 
 API_VERSION: Final = "external-secrets.io/v1"
+EXTERNAL_SECRET: Final = "ExternalSecret.external-secrets.io"
 _GENERATOR_API_VERSION: Final = "generators.external-secrets.io/v1alpha1"
 COMPONENT: Final = "credentials"
 credential_object: Final = partial(add_on, component=COMPONENT)
 
-_CA_KEY: Final = "ca.crt"
-_REFRESH_INTERVAL: Final = "10m"
+CA_KEY: Final = "ca.crt"
+REFRESH_INTERVAL: Final = "10m"
 """The longest time until a new password or a renewed CA reaches the team's Secret."""
 
 _MAX_USERNAME_LENGTH: Final = 63
 """PostgreSQL truncates longer names, so two accounts could become one."""
+
+STORE_SERVICE: Final = "secrets"
+_SERVICES: Final = ("postgresql", "redis", STORE_SERVICE)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -32,14 +37,14 @@ class Account:
     """A team's account in one service. Raises ValueError for an invalid name."""
 
     service: str
-    """`postgresql` or `redis`."""
+    """`postgresql`, `redis` or `secrets`."""
     namespace: str
     name: str
 
     def __post_init__(self) -> None:
         if not matches(DNS_LABEL, self.name):
             raise ValueError(f"invalid name {self.name!r}: use lowercase letters, digits and hyphens")
-        if len(self.username) > _MAX_USERNAME_LENGTH:
+        if self.service != STORE_SERVICE and len(self.username) > _MAX_USERNAME_LENGTH:
             raise ValueError(
                 f"the user name {self.username} has more than {_MAX_USERNAME_LENGTH} characters; pass a "
                 "shorter name"
@@ -61,8 +66,23 @@ class Account:
         return f"{self.service}-{self.name}"
 
 
+class StoredPassword(NamedTuple):
+    """A password that comes from the secret store, so that several clusters have the same one."""
+
+    source: Mapping[str, Any]
+    """The fields of an ExternalSecret that read the entry."""
+    template: str
+    """Computes the password from the entry's keys."""
+
+
 def credentials(
-    account: Account, *, ca_secret: str, password_labels: Mapping[str, str], details: Mapping[str, str]
+    account: Account,
+    *,
+    ca_secret: str,
+    password_labels: Mapping[str, str],
+    details: Mapping[str, str],
+    stored: StoredPassword | None = None,
+    annotations: Mapping[str, str] | None = None,
 ) -> list[Manifest]:
     """Return the objects that create the team's Secret.
 
@@ -71,49 +91,74 @@ def credentials(
             the team reads a copy of the certificate instead.
         password_labels: Labels for the password's Secret in NovaCron's namespace.
         details: Further keys of the team's Secret, as templates that may use `{{ .password }}`.
+        stored: Replaces the password that the cluster would generate.
+        annotations: Annotations for the team's ExternalSecret.
     """
     name, ca_copy = account.platform_name, f"{account.platform_name}.ca"
-    generator = {"apiVersion": _GENERATOR_API_VERSION, "kind": "Password", "name": name}
-    generated = [{"sourceRef": {"generatorRef": generator}}]
-    password = {"username": account.username, "password": "{{ .password }}"}
-    ca_source = {"secret": {"name": ca_secret, "items": [{"key": _CA_KEY, "templateAs": "Values"}]}}
+    login = {"username": account.username, "password": "{{ .password }}"}
+    periodic = {"refreshInterval": REFRESH_INTERVAL}
+    source: Mapping[str, Any]
+    if stored is None:
+        generator = {"apiVersion": _GENERATOR_API_VERSION, "kind": "Password", "name": name}
+        source = {"dataFrom": [{"sourceRef": {"generatorRef": generator}}]}
+        generators, refresh, original = [password_generator(name)], {"refreshPolicy": "CreatedOnce"}, login
+    else:
+        source = stored.source
+        generators, refresh, original = [], periodic, {**login, "password": stored.template}
+
+    ca_source = {"secret": {"name": ca_secret, "items": [{"key": CA_KEY, "templateAs": "Values"}]}}
+    copied = [
+        {"secretKey": "password", "remoteRef": {"key": name, "property": "password"}},
+        {"secretKey": "ca", "remoteRef": {"key": ca_copy, "property": CA_KEY}},
+    ]
+    copy = team_secret(account, {"data": copied}, {"data": {**login, **details, CA_KEY: "{{ .ca }}"}})
+    copy["metadata"]["annotations"].update(annotations or {})
     return [
-        password_generator(name),
+        *generators,
         external_secret(
             name,
             names.NAMESPACE,
-            {"refreshPolicy": "CreatedOnce", "dataFrom": generated},
-            {"type": "kubernetes.io/basic-auth", "data": password},
+            {**refresh, **source},
+            {"type": "kubernetes.io/basic-auth", "data": original},
             password_labels,
         ),
         # An ExternalSecret must have a source, although this template uses nothing from it.
-        external_secret(
-            ca_copy,
-            names.NAMESPACE,
-            {"refreshInterval": _REFRESH_INTERVAL, "dataFrom": generated},
-            {"templateFrom": [ca_source]},
-        ),
-        *_reader(account),
-        external_secret(
-            account.secret_name,
-            account.namespace,
-            {
-                "refreshInterval": _REFRESH_INTERVAL,
-                "secretStoreRef": {"kind": "SecretStore", "name": account.secret_name},
-                "data": [
-                    {"secretKey": "password", "remoteRef": {"key": name, "property": "password"}},
-                    {"secretKey": "ca", "remoteRef": {"key": ca_copy, "property": _CA_KEY}},
-                ],
-            },
-            {"data": {**password, **details, _CA_KEY: "{{ .ca }}"}},
-        ),
+        external_secret(ca_copy, names.NAMESPACE, {**periodic, **source}, {"templateFrom": [ca_source]}),
+        *reader(account),
+        copy,
     ]
 
 
-def _reader(account: Account) -> list[Manifest]:
+def team_secret(account: Account, source: Mapping[str, Any], template: Mapping[str, Any]) -> Manifest:
+    """Return the ExternalSecret in the team's namespace. It reads through the SecretStore of `reader`."""
+    store = {"kind": "SecretStore", "name": account.secret_name}
+    fields = {"refreshInterval": REFRESH_INTERVAL, "secretStoreRef": store, **source}
+    return external_secret(account.secret_name, account.namespace, fields, template)
+
+
+def secret_keys(account: Account, manifests: Sequence[Manifest]) -> list[str]:
+    """Return the keys of the team's Secret, or none if the team chooses them."""
+    identity = object_id(EXTERNAL_SECRET, account.namespace, account.secret_name)
+    (external,) = (each for each in manifests if ObjectId.of(each) == identity)
+    return sorted(mapping(external, "spec", "target", "template", "data"))
+
+
+def reader(account: Account) -> list[Manifest]:
+    """Return the objects that let the team's namespace read the account's Secrets, and no others."""
     name = account.platform_name
-    rule = rbac.rule("", ["secrets"], ["get"], name, f"{name}.ca")
+    secrets = [name] if account.service == STORE_SERVICE else [name, f"{name}.ca"]
+    rule = rbac.rule("", ["secrets"], ["get"], *secrets)
     return secret_reader(account.secret_name, account.namespace, name, rule)
+
+
+def account_named(platform_name: str) -> Account | None:
+    """Return the account that has this `platform_name`, if any can."""
+    try:
+        service, namespace, name = platform_name.split(".")
+        account = Account(service=service, namespace=namespace, name=name)
+    except ValueError:
+        return None
+    return account if service in _SERVICES else None
 
 
 def is_account_rbac(manifest: Manifest) -> bool:
@@ -122,15 +167,11 @@ def is_account_rbac(manifest: Manifest) -> bool:
     This compares the permissions, because anyone can copy a name or a label.
     """
     identity = ObjectId.of(manifest)
-    try:
-        service, namespace, name = identity.name.split(".")
-        account = Account(service=service, namespace=namespace, name=name)
-    except ValueError:
-        return False
-    return service in ("postgresql", "redis") and any(
+    account = account_named(identity.name)
+    return account is not None and any(
         ObjectId.of(generated) == identity
         and all(generated.get(key) == manifest.get(key) for key in ("rules", "roleRef", "subjects"))
-        for generated in _reader(account)
+        for generated in reader(account)
     )
 
 
@@ -144,7 +185,7 @@ def secret_reader(name: str, namespace: str, role_name: str, rule: rbac.Rule) ->
     """Return a SecretStore that reads Secrets in NovaCron's namespace, with the permissions of `rule`."""
     provider = {
         "remoteNamespace": names.NAMESPACE,
-        "server": {"caProvider": {"type": "ConfigMap", "name": "kube-root-ca.crt", "key": _CA_KEY}},
+        "server": {"caProvider": {"type": "ConfigMap", "name": "kube-root-ca.crt", "key": CA_KEY}},
         "auth": {"serviceAccount": {"name": name}},
     }
     subject = rbac.account(name, namespace)

@@ -9,12 +9,39 @@ from charts_py.contract.access import ports
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
-from charts_py.resources.credentials.accounts import COMPONENT, Account, credential_object, credentials
+from charts_py.resources.credentials.accounts import (
+    CA_KEY,
+    COMPONENT,
+    Account,
+    StoredPassword,
+    credential_object,
+    credentials,
+)
+from charts_py.resources.secret_store import entry_source, remote_key
 
 ROLE_KIND: Final = "DatabaseRole.postgresql.cnpg.io"
 
 _RESERVED_PREFIXES: Final = ("pg_", "cnpg_", "streaming_")
 """PostgreSQL and CloudNativePG have roles with these prefixes."""
+
+PASSWORDS_ENTRY: Final = f"{names.POSTGRESQL}-teams"
+SEED_KEY: Final = "seed"
+"""No role has this name, because it lacks an underscore."""
+_MIN_SEED_LENGTH: Final = 32
+
+_MODE_ANNOTATION: Final = "novacron.io/database"
+"""Changes with a promotion. Argo CD does not compare hooks, so without this change to the team's Application,
+it would not sync and run the migration that the standby has omitted.
+"""
+
+
+def is_standby(region: Region) -> bool:
+    return region.postgresql is not None and region.postgresql.replica_of is not None
+
+
+def tls_variables(directory: str) -> dict[str, str]:
+    """Return the variables with which libpq verifies the server, if the Secret is mounted at `directory`."""
+    return {"PGSSLMODE": "verify-full", "PGSSLROOTCERT": f"{directory.rstrip('/')}/{CA_KEY}"}
 
 
 def manifests(region: Region, account: Account) -> list[Manifest]:
@@ -45,14 +72,33 @@ def manifests(region: Region, account: Account) -> list[Manifest]:
             ca_secret=f"{names.POSTGRESQL}-ca",
             password_labels={"cnpg.io/reload": "true"},
             details=details,
+            stored=_stored_password(region, account) if _is_replicated(region) else None,
+            annotations={_MODE_ANNOTATION: "standby"} if is_standby(region) else None,
         ),
         _in_cluster("DatabaseRole", account, role),
     ]
     # A standby gets the database by replication. CloudNativePG never applies a Database there, and Argo CD
     # would wait for it forever. A sync wave waits even for an object that has `ignore-healthcheck`.
-    if region.postgresql is None or region.postgresql.replica_of is None:
+    if not is_standby(region):
         objects.append(_in_cluster("Database", account, {"owner": user, "databaseReclaimPolicy": "retain"}))
     return objects
+
+
+def _is_replicated(region: Region) -> bool:
+    has_origin = region.postgresql is not None and region.postgresql.origin is not None
+    return has_origin or bool(region.is_postgresql_origin)
+
+
+def _stored_password(region: Region, account: Account) -> StoredPassword:
+    """Derive the password from the store, because a standby accepts only the password of its source.
+
+    One seed serves all roles, so a new database needs no new entry. A key with the role's name overrides it.
+    """
+    user = account.username
+    problem = f"{SEED_KEY} must have at least {_MIN_SEED_LENGTH} characters"
+    guard = f'{{{{ if lt (len .{SEED_KEY}) {_MIN_SEED_LENGTH} }}}}{{{{ fail "{problem}" }}}}{{{{ end }}}}'
+    password = f'{{{{ or (index . "{user}") (sha256sum (print "{user}:" .{SEED_KEY})) }}}}'
+    return StoredPassword(entry_source(region, remote_key(region, PASSWORDS_ENTRY)), guard + password)
 
 
 def is_retained_role(manifest: Manifest) -> bool:

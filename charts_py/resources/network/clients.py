@@ -14,11 +14,12 @@ from charts_py.contract.accessors import mapping, text
 from charts_py.contract.labels import INJECT
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
+from charts_py.contract.workload_kinds import WORKLOAD_KINDS
 from charts_py.resources.mesh.mesh import TRUST_DOMAIN
 from charts_py.resources.mesh.sidecar import in_mesh
 from charts_py.resources.network import policies
 
-_TEMPLATE_PATHS: Final = {"Pod": (), "CronJob": ("spec", "jobTemplate", "spec", "template")}
+_TEMPLATE_PATHS: Final = {name.partition(".")[0]: kind.template for name, kind in WORKLOAD_KINDS.items()}
 
 
 class ClientError(ValueError):

@@ -46,6 +46,7 @@ from charts_py.validation.checks.rules import (
     rollouts,
     routes,
     scaling,
+    secret_store,
     sidecar_routes,
     sizing,
     uniqueness,
@@ -88,6 +89,7 @@ def external_unused(view: ClusterView) -> Iterator[Finding]:
 RULES: Final = (
     *_rules_in(uniqueness, config, workloads, scaling, network, mesh, monitoring, rbac, api_server, backup),
     *references.RULES,
+    *_rules_in(secret_store),
     *_rules_in(rollouts, consensus, nodes, health, pod_security, credentials, images),
     *_rules_in(blocked_traffic, lifetimes, sizing, routes, backup_intervals, backup_volumes),
     *_rules_in(consensus_clients, sidecar_routes, public_hosts),

@@ -5,6 +5,15 @@ admission-policy-missing:
 analysis-prometheus-missing:
   - - AnalysisTemplate.argoproj.io shop/web
     - spec: {metrics: [{provider: {prometheus: {address: "http://gone.shop.svc"}}}]}
+secret-store-denied:
+  - - ValidatingAdmissionPolicy.admissionregistration.k8s.io novacron-secret-store
+    - spec:
+        variables:
+          - {name: store, expression: '"novacron"'}
+          - {name: prefix, expression: '"team__"'}
+          - {name: others, expression: "{}"}
+  - [ValidatingAdmissionPolicyBinding.admissionregistration.k8s.io novacron-secret-store, {spec: {}}]
+  - [SecretStore.external-secrets.io shop/own, {spec: {provider: {aws: {}}}}]
 agent-memory-too-low:
   - [ConfigMap novacron/agent, {data: {config.yaml: "amst: {maxStreams: 256}"}}]
   - - DaemonSet.apps novacron/novacron-dwcp-network

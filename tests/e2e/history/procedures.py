@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import textwrap
 from collections.abc import Callable
 from dataclasses import replace
@@ -78,6 +79,7 @@ def _lost_region(testbed: Testbed) -> None:
 def _migration_hook(testbed: Testbed) -> None:
     """the migration of the constructs guide runs once for a release, before the workload changes"""
     migration = guides.snippet("custom-constructs", "python", "add_dependency(migration)")
+    migration = re.sub(r".*add_database.*\n", "", migration)  # This fleet has no PostgreSQL.
     app = _MIGRATING_APP.format(migration=textwrap.indent(migration, "    "))
     fleet = replace(team_fleet(["shop"], regions=(EAST,)), app=app)
     deployment = deploy(testbed, fleet)

@@ -4,7 +4,7 @@ import { CLUSTERS, helmCalls, isUnpinned } from './helm';
 import { endRun, extendInputs, startRun } from './inputs';
 import { MANIFESTS, ManifestObject, constructId, dependencies, guardFileNames, row, synthesize } from './objects';
 import { extendApp } from './scope';
-import { ESCAPED_PATCHES, parse, preserveValues, readBy, stringify } from './values';
+import { ESCAPED_PATCHES, FINAL_PATCHES, parse, preserveValues, readBy, stringify } from './values';
 
 preserveValues();
 extendInputs();
@@ -43,6 +43,12 @@ export class Manifests extends Construct {
   /** Applies `escaped` instead of `patch` in apps that use NovaCron's constructs. */
   public static escapePatch(patch: JsonPatch, escaped: JsonPatch): void {
     ESCAPED_PATCHES.set(patch, escaped);
+  }
+
+  /** Replaces the patches that apply after the object's own. cdk8s cannot remove a patch that it has been given. */
+  public static setFinalPatches(object: ApiObject, json: string): void {
+    FINAL_PATCHES.set(object, json);
+    object.addJsonPatch();  // A ManifestObject then stops returning its shared manifest.
   }
 
   /** Renders the app's Helm charts for the cluster whose `{version, apis}` the producer returns. */

@@ -109,6 +109,14 @@ export function stringify(value: unknown): string {
 /** For a JsonPatch whose values jsii has changed: its escaped copy, or itself if jsii rejected the values. */
 export const ESCAPED_PATCHES = new WeakMap<JsonPatch, JsonPatch>();
 
+/** For an object: the JSON of `[operation, path, value]` rows, which apply after all of its own patches. */
+export const FINAL_PATCHES = new WeakMap<ApiObject, string>();
+
+function finalPatches(object: ApiObject): JsonPatch[] {
+  const rows: ['add' | 'replace', string, unknown][] = parse(FINAL_PATCHES.get(object) ?? '[]');
+  return rows.map(([operation, path, value]) => JsonPatch[operation](path, value));
+}
+
 /** Whether the `toJson()` that is running escapes values. */
 let isEscaping = false;
 
@@ -125,7 +133,7 @@ export function preserveValues(): void {
     resolvers.unshift(ESCAPER);
     isEscaping = true;
     try {
-      escaped = toJson.call(this);
+      escaped = JsonPatch.apply(toJson.call(this), ...finalPatches(this));
     } finally {
       resolvers.shift();
       isEscaping = wasEscaping;

@@ -114,7 +114,7 @@ def secret_store_missing(view: ClusterView) -> Iterator[Finding]:
             problem = f"the conditions of {target} do not admit the namespace {namespace}"
             fix = "use a SecretStore in that namespace, or add the namespace to the conditions"
             if target.name == names.SECRET_STORE:
-                fix += view.fleet_advice(" with a patch, which lets it read all of NovaCron's secrets")
+                fix = view.fleet_advice("call app.core.secrets.add_secret, ") + fix
             yield violation(owner, field, problem, fix, target=target, missing=namespace)
 
 

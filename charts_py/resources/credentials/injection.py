@@ -1,0 +1,186 @@
+"""Compute the changes that give a workload's containers a Secret, as variables or as files."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final, Literal, NamedTuple
+
+from charts_py.contract.accessors import mapping, mappings, text
+from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.resources.network.clients import template_path
+
+_VARIABLE_NAME: Final = re.compile(r"[-._a-zA-Z][-._a-zA-Z0-9]*")
+_SECRET_KEY: Final = re.compile(r"[-._a-zA-Z0-9]+")
+_MAX_NAME_LENGTH: Final = 63
+_WORKLOAD_LABEL: Final = "novacron.io/workload"
+
+
+class InjectionError(ValueError):
+    """A workload cannot receive a Secret in the requested way."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Injection:
+    """How containers receive one Secret. Raises InjectionError for an invalid value."""
+
+    secret: str
+    env: Mapping[str, str] = field(default_factory=dict)
+    """The key of the Secret for each variable."""
+    all_keys: bool = False
+    """Whether each key becomes a variable of the same name."""
+    mount: str | None = None
+    defaults: Mapping[str, str] = field(default_factory=dict)
+    """The values of further variables, for the containers that do not set them."""
+    containers: Sequence[str] | None = None
+    """None means all containers, including init containers."""
+
+    def __post_init__(self) -> None:
+        for variable, key in self.env.items():
+            if not _VARIABLE_NAME.fullmatch(variable):
+                raise InjectionError(f"invalid variable name {variable!r} in env: use a name such as API_KEY")
+            if not _SECRET_KEY.fullmatch(key):
+                # The message omits the value, which may be a password.
+                raise InjectionError(f"env[{variable!r}] must be the name of a key, not a value")
+        if self.mount is not None and not self.mount.startswith("/"):
+            raise InjectionError(f"mount must be an absolute path, such as /etc/{self.secret}")
+        if isinstance(self.containers, str) or (self.containers is not None and not self.containers):
+            raise InjectionError('containers must be a list of one or more names, such as ["web"]')
+
+    @property
+    def volume(self) -> str:
+        if len(self.secret) <= _MAX_NAME_LENGTH:
+            return self.secret
+        return f"secret-{hashlib.sha256(self.secret.encode()).hexdigest()[:16]}"
+
+    def applies_to(self, container: Mapping[str, Any]) -> bool:
+        return self.containers is None or container.get("name") in self.containers
+
+
+class Patch(NamedTuple):
+    """One operation of a JSON patch."""
+
+    operation: Literal["add", "replace"]
+    path: str
+    value: object
+
+
+def patches(workload: Manifest, injections: Sequence[Injection]) -> list[Patch]:
+    """Return the patches that apply all `injections` to a workload. Raises InjectionError."""
+    identity = ObjectId.of(workload)
+    steps = (*template_path(identity), "spec")
+    pod, pod_path = mapping(workload, *steps), "/" + "/".join(steps)
+    containers = {
+        f"{pod_path}/{group}/{index}": container
+        for group in ("initContainers", "containers")
+        for index, container in enumerate(mappings(pod, group))
+    }
+
+    available = [text(container, "name") for container in containers.values()]
+    for injection in injections:
+        for name in injection.containers or ():
+            if name not in available:
+                raise InjectionError(f"{identity} has no container {name}; it has {', '.join(available)}")
+
+    result = list(_volume_patches(identity, pod, pod_path, injections))
+    for path, container in containers.items():
+        own = [each for each in injections if each.applies_to(container)]
+        owner = f"the container {container.get('name')} of {identity}"
+        result += _variable_patches(owner, container, path, own)
+        result += _mount_patches(owner, container, path, own)
+        sources = [{"secretRef": {"name": each.secret}} for each in own if each.all_keys]
+        result += _appended(container, path, "envFrom", sources)
+    return result
+
+
+def label_patches(workload: Manifest) -> list[Patch]:
+    """Return the patches that label pods without labels, as in many Jobs, so that a policy selects them."""
+    identity = ObjectId.of(workload)
+    steps = template_path(identity)
+    template = mapping(workload, *steps)
+    if not template.get("spec") or mapping(template, "metadata", "labels"):
+        return []
+    labels = {_WORKLOAD_LABEL: f"{identity.kind.lower()}.{identity.name}"[:_MAX_NAME_LENGTH].rstrip("-.")}
+    path = "/" + "/".join((*steps, "metadata"))
+    if template.get("metadata"):
+        return [Patch("add", f"{path}/labels", labels)]
+    return [Patch("add", path, {"labels": labels})]
+
+
+def _variable_patches(
+    owner: str, container: Mapping[str, Any], path: str, injections: Sequence[Injection]
+) -> Iterator[Patch]:
+    existing = [text(each, "name") for each in mappings(container, "env")]
+    variables: dict[str, dict[str, Any]] = {}
+    for injection in injections:
+        for name, key in injection.env.items():
+            variable = {"name": name, "valueFrom": {"secretKeyRef": {"name": injection.secret, "key": key}}}
+            if variables.setdefault(name, variable) != variable:
+                raise InjectionError(f"two calls set {name} in {owner}; choose another name in one of them")
+    for injection in injections:
+        for name, value in injection.defaults.items():
+            if name not in existing:
+                variables.setdefault(name, {"name": name, "value": value})
+
+    for index, name in enumerate(existing):
+        if name in variables:
+            yield Patch("replace", f"{path}/env/{index}", variables[name])
+
+    new = [variables[name] for name in sorted(variables) if name not in existing]
+    if new and not existing:
+        yield Patch("add", f"{path}/env", new)
+    else:
+        # Kubernetes expands `$(NAME)` only if NAME comes earlier in the list.
+        yield from (Patch("add", f"{path}/env/{index}", each) for index, each in enumerate(new))
+
+
+def _mount_patches(
+    owner: str, container: Mapping[str, Any], path: str, injections: Sequence[Injection]
+) -> Iterator[Patch]:
+    volume_at = {
+        text(each, "mountPath").rstrip("/"): text(each, "name")
+        for each in mappings(container, "volumeMounts")
+    }
+    mounts = []
+    for injection in injections:
+        if injection.mount is None:
+            continue
+        directory = injection.mount.rstrip("/")
+        if directory not in volume_at:
+            volume_at[directory] = injection.volume
+            mounts.append({"name": injection.volume, "mountPath": injection.mount, "readOnly": True})
+        elif volume_at[directory] != injection.volume:
+            raise InjectionError(f"{owner} already has a volume at {injection.mount}; choose another mount")
+    yield from _appended(container, path, "volumeMounts", mounts)
+
+
+def _volume_patches(
+    identity: ObjectId, pod: Mapping[str, Any], path: str, injections: Sequence[Injection]
+) -> Iterator[Patch]:
+    secret_in = {text(each, "name"): text(each, "secret", "secretName") for each in mappings(pod, "volumes")}
+    volumes = []
+    for injection in injections:
+        if injection.mount is None:
+            continue
+        if injection.volume not in secret_in:
+            secret_in[injection.volume] = injection.secret
+            volumes.append({"name": injection.volume, "secret": {"secretName": injection.secret}})
+        elif secret_in[injection.volume] != injection.secret:
+            raise InjectionError(f"{identity} already has a volume named {injection.volume}; rename it")
+    yield from _appended(pod, path, "volumes", volumes)
+
+
+def _appended(
+    parent: Mapping[str, Any], path: str, key: str, items: Sequence[Mapping[str, Any]]
+) -> Iterator[Patch]:
+    existing = list(mappings(parent, key))
+    new: list[Mapping[str, Any]] = []
+    for item in items:
+        if item not in existing and item not in new:
+            new.append(item)
+    if new and not existing:
+        yield Patch("add", f"{path}/{key}", new)
+    else:
+        yield from (Patch("add", f"{path}/{key}/-", item) for item in new)

@@ -1,0 +1,47 @@
+"""Helm evaluates the password's template, with the same language and functions as External Secrets."""
+
+import hashlib
+import json
+import subprocess
+from dataclasses import replace
+
+import pytest
+
+from charts_py.contract.accessors import text
+from charts_py.contract.settings.databases import Postgresql
+from charts_py.resources.credentials import postgresql
+from charts_py.resources.credentials.accounts import Account
+from tests.harness.toolchain import BINARIES
+from tests.lab import lab
+
+pytestmark = pytest.mark.tools
+
+SEED = "s" * 32
+
+
+def password(directory, entry):
+    standby = replace(lab(), postgresql=Postgresql(replica_of="other"))
+    external, *_ = postgresql.manifests(standby, Account(service="postgresql", namespace="shop", name="app"))
+    template = text(external, "spec", "target", "template", "data", "password")
+    (directory / "templates").mkdir()
+    (directory / "Chart.yaml").write_text("{apiVersion: v2, name: entry, version: 1.0.0}")
+    (directory / "values.yaml").write_text(json.dumps(entry))
+    (directory / "templates/secret.yaml").write_text(
+        f"password: {{{{ with .Values }}}}{template}{{{{ end }}}}"
+    )
+    command = [BINARIES / "helm", "template", directory]
+    result = subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
+    return result.stdout.partition("password: ")[2].strip() or result.stderr
+
+
+def test_password_is_derived_from_the_role_and_the_seed(tmp_path):
+    expected = hashlib.sha256(f"shop_app:{SEED}".encode()).hexdigest()
+    assert password(tmp_path, {"seed": SEED, "billing_app": "theirs"}) == expected
+
+
+def test_stored_password_of_the_role_wins(tmp_path):
+    assert password(tmp_path, {"seed": SEED, "shop_app": "earlier"}) == "earlier"
+
+
+def test_short_seed_gives_no_password(tmp_path):
+    assert "seed must have at least 32 characters" in password(tmp_path, {"seed": SEED[1:]})
