@@ -22,6 +22,7 @@ class Use(NamedTuple):
     environment: Environment
     installed_add_ons: Callable[[Region], Collection[str]]
     """Returns the keys of the add-ons that Argo CD installs in a region."""
+    has_app: bool = False
 
     def installs(self, add_on: object) -> bool:
         return add_on in self.installed_add_ons(self.region)
@@ -106,8 +107,9 @@ CHECKS: Final[Mapping[Condition, Callable[[Use], object]]] = {
     conditions.MESH: lambda use: use.region.service_mesh.enabled,
     conditions.PLAIN_HTTP: lambda use: not is_met(conditions.MESH, use),
     conditions.API_HOST: lambda use: use.region.api.host,
+    conditions.PUBLIC_HOSTS: lambda use: use.region.api.host or use.has_app,
     conditions.PUBLISHED_NAMES: lambda use: (
-        is_met(conditions.MESH, use)
+        (is_met(conditions.MESH, use) and is_met(conditions.PUBLIC_HOSTS, use))
         or (is_met(conditions.DWCP, use) and is_met(conditions.DWCP_ENDPOINT, use))
         or use.installs("externalDns")
     ),

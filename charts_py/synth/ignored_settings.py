@@ -70,8 +70,8 @@ class _WrittenValue(NamedTuple):
     """None if a region of the environment uses the value."""
 
 
-def ignored_setting_warnings(sources: Sequence[FleetSource]) -> Iterator[Finding]:
-    uses = [list(_uses(file)) for file in sources]
+def ignored_setting_warnings(sources: Sequence[FleetSource], *, has_app: bool = False) -> Iterator[Finding]:
+    uses = [list(_uses(file, has_app=has_app)) for file in sources]
     # One environment that uses a value of `_all.yaml` is enough.
     shared_in_use = {use.mark for each in uses for use in each if use.mark.file and not use.reason}
     for file, own_uses in zip(sources, uses, strict=True):
@@ -110,11 +110,11 @@ def unread_values_warnings(sources: Iterable[FleetSource]) -> Iterator[Finding]:
                 yield file.source.problem(entry.mark, path, message)
 
 
-def _uses(file: FleetSource) -> Iterator[_WrittenValue]:
+def _uses(file: FleetSource, *, has_app: bool) -> Iterator[_WrittenValue]:
     values = _values(FleetFile, file.root.value, (), None, ())
     # A value that regions share through an anchor is like a default: one region that uses it is enough.
     for mark, copies in group_by(values, lambda value: file.root.mark_of(value.path)).items():
-        first, *others = (_why_ignored(value, file) for value in copies)
+        first, *others = (_why_ignored(value, file, has_app=has_app) for value in copies)
         yield _WrittenValue(mark, copies, first if all(others) else None)
 
 
@@ -144,7 +144,7 @@ def _outside_lists(path: KeyPath) -> KeyPath:
     return tuple(takewhile(lambda step: isinstance(step, str), path))
 
 
-def _why_ignored(value: _Value, file: FleetSource) -> _Ignored | None:
+def _why_ignored(value: _Value, file: FleetSource, *, has_app: bool) -> _Ignored | None:
     regions = _regions_of(value, file)
     if not regions:
         return _Ignored(_outside_lists(value.path), _OVERRIDDEN.format("region", "a region"))
@@ -153,7 +153,8 @@ def _why_ignored(value: _Value, file: FleetSource) -> _Ignored | None:
         if value.is_default and not condition.includes_default:
             continue
         uses = (
-            Use(value.setting, value.value, each, file.environment, installed_add_ons) for each in regions
+            Use(value.setting, value.value, each, file.environment, installed_add_ons, has_app)
+            for each in regions
         )
         remaining = [use.region for use in uses if is_met(condition, use)]
         if not remaining:

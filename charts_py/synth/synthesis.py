@@ -299,7 +299,7 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         *fleet_warnings.monitoring_budget_warnings(sources),
         *fleet_warnings.open_gateway_warnings(sources),
         *empty_key_warnings(sources),
-        *ignored_setting_warnings(sources),
+        *ignored_setting_warnings(sources, has_app=path_checks.exists(request.root / APP)),
         *fleet_warnings.certificate_right_warnings(sources),
         *(() if path_checks.exists(request.root / APP) else unread_values_warnings(sources)),
         *fleet_warnings.private_balancer_warnings(sources),

@@ -66,6 +66,11 @@ def test_first_host_gets_the_load_balancer_and_one_risk_and_the_team_gains_no_na
     assert f"https://{HOST}/ exposes port 80 of Service shop/web" in str(fleet.report())
 
 
+def test_dns_settings_that_only_the_app_uses_get_no_warning(tmp_path):
+    result = novacron(ExposedFleet.with_teams(tmp_path, shop=EXPOSE), "synth", "--all-warnings")
+    assert "no effect" not in result.stdout + result.stderr
+
+
 def test_removed_call_ends_the_route_at_once_and_keeps_the_host_until_the_cleanup(tmp_path):
     fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
     grants = fleet.grants()

@@ -70,9 +70,13 @@ MESH: Final = _equals("serviceMesh.enabled", "true")
 PLAIN_HTTP: Final = Condition(text="`serviceMesh.enabled` is `false`", fix="")
 """Disabling the mesh for `consensus.plainKeys` would open etcd to clients without a certificate."""
 API_HOST: Final = _is_set("api.host")
+PUBLIC_HOSTS: Final = Condition(
+    text="`api.host` is set or the fleet has an app", fix="Set api.host, or call expose in an app"
+)
 
 PUBLISHED_NAMES: Final = Condition(
-    text="the region has `network.dwcpEndpoint`, a mesh, or the external-dns add-on",
+    text="the region has `network.dwcpEndpoint`, a mesh with `api.host` or an app, or the external-dns "
+    "add-on",
     fix="Add one of them",
 )
 ROUTE_53: Final = Condition(

@@ -472,7 +472,7 @@ class Dns:
     issuer: Issuer | None = optional(
         "Publicly trusted cert-manager issuer for the API's host names and the hosts of `expose`.",
         "none: you provide the Secret named by `serviceMesh.gatewaySecret`",
-        only_if=(conditions.MESH,),
+        only_if=(conditions.MESH, conditions.PUBLIC_HOSTS),
     )
 
 
