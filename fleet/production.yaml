@@ -7,8 +7,6 @@ images:
 
 argocd:
   mode: hub
-  repoURL: https://github.com/novacron/novacron.git
-  revision: main
   after: staging
 
 defaults:

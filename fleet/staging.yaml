@@ -6,8 +6,6 @@ images:
 
 argocd:
   mode: hub
-  repoURL: https://github.com/novacron/novacron.git
-  revision: main
 
 regions:
   - name: us-east-1

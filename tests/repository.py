@@ -74,10 +74,10 @@ class Repository:
         for name in ("fleet", "schemas", *(("generated", "argocd") if with_generated else ())):
             shutil.copytree(source / name, directory / name)
         for file in (directory / "fleet").glob("*.yaml"):
-            if only and file.stem not in (only, "_all"):
+            if only and file.stem != only:
                 file.unlink()
-            elif only:  # The earlier environment is gone.
-                file.write_text(file.read_text().replace("  after: staging\n", ""))
+            elif only:
+                file.write_text(standalone_fleet_file(only, source))
         return cls(root=directory)
 
     def novacron(self, *arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
@@ -117,6 +117,17 @@ class Repository:
         text = path.read_text()
         assert old in text, f"{file} has no {old!r}"
         path.write_text(text.replace(old, new, 1))
+
+
+def standalone_fleet_file(environment: str, source: Path = ROOT) -> str:
+    """Return the text of an example fleet file that needs neither `_all.yaml` nor an earlier environment."""
+    text = (source / f"fleet/{environment}.yaml").read_text().replace("  after: staging\n", "")
+    shared = source / "fleet/_all.yaml"
+    if not shared.exists():  # as in a checkout of an earlier release
+        return text
+    # The file shares only keys of `argocd`. Inserting its lines keeps the comments and the layout.
+    section = "\nargocd:\n"
+    return text.replace(section, section + shared.read_text().partition(section)[2])
 
 
 def changed_paths(before: dict[str, bytes], after: dict[str, bytes]) -> set[str]:

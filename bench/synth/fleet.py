@@ -13,6 +13,7 @@ import yaml
 
 from bench.measure import run_command
 from tests.harness.toolchain import CHECKOUT
+from tests.repository import standalone_fleet_file
 
 FILE: Final = "fleet/production.yaml"
 
@@ -22,7 +23,7 @@ def write_fleet(regions: int | None, target: Path, source: Path = CHECKOUT) -> N
 
     Scaling repeats the original regions. Each repetition gets unique names, hosts, buckets and health checks.
     """
-    text = (source / FILE).read_text()
+    text = standalone_fleet_file("production", source)
     if regions is not None:
         fleet = yaml.safe_load(text)
         originals = fleet["regions"]

@@ -44,5 +44,5 @@ def test_commit_is_unknown_without_the_git_program(checkout, monkeypatch):
 
 
 def test_example_fleets_name_the_version_that_the_image_builder_tags():
-    files = [*ROOT.glob("fleet/*.yaml"), *ROOT.glob("examples/*/fleet/*.yaml")]
+    files = [*ROOT.glob("fleet/[!_]*.yaml"), *ROOT.glob("examples/*/fleet/*.yaml")]
     assert {yaml.safe_load(file.read_text())["version"] for file in files} == {version.VERSION}

@@ -114,7 +114,7 @@ def test_unsupported_yaml_layout_is_rejected_with_manual_instructions(text):
         edited(text, {("version",): "3.1.0", DIGEST: "sha256:a"})
 
 
-@pytest.mark.parametrize("file", sorted(FLEET.glob("*.yaml")), ids=lambda file: file.stem)
+@pytest.mark.parametrize("file", sorted(FLEET.glob("[!_]*.yaml")), ids=lambda file: file.stem)
 def test_repository_fleet_files_can_be_edited_twice(file):
     data = file.read_bytes()
     once = set_values(data, file.name, {("version",): "4.0.0", DIGEST: "sha256:a"})

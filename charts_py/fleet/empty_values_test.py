@@ -2,7 +2,6 @@
 
 import copy
 from itertools import pairwise
-from pathlib import Path
 
 import pytest
 import yaml
@@ -12,8 +11,9 @@ from hypothesis import strategies as st
 from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.fleet_schema import fleet_file_schema
 from charts_py.fleet.yaml_reader import read_yaml
+from tests.repository import standalone_fleet_file
 
-FLEET = yaml.safe_load((Path(__file__).parents[2] / "fleet/production.yaml").read_text(encoding="utf-8"))
+FLEET = yaml.safe_load(standalone_fleet_file("production"))
 FLEET["regions"] = FLEET["regions"][:1]
 # The VMs are replicated to a region that was dropped above.
 del FLEET["regions"][0]["vms"]

@@ -24,7 +24,7 @@ class WarningEntry:
         if os.path.isfile(self.file):  # noqa: PTH113 - never raises an error
             return os.path.relpath(self.file), self.line or 1
         # A pull request shows an annotation only on a file, even if it is about the whole fleet.
-        return str(min(Path("fleet").glob("*.yaml"), default=Path("fleet"))), 1
+        return str(min(Path("fleet").glob("[!_]*.yaml"), default=Path("fleet"))), 1
 
 
 def read_entries(output: Mapping[str, Any]) -> list[WarningEntry]:

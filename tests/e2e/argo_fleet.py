@@ -17,6 +17,7 @@ import yaml
 from charts_py.contract import names
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.read import read_fleet
+from charts_py.fleet.shared_file import environment_files
 from charts_py.resources.argocd.applications import rolls_out
 from charts_py.resources.argocd.environment_order import EnvironmentOrder
 from tests.harness.git_repository import GitRepository
@@ -32,7 +33,7 @@ def runnable_fleet(directory: Path) -> Repository:
         RuntimeError: Synthesis failed.
     """
     repository = Repository.copy(directory)
-    for file in (repository.root / "fleet").glob("*.yaml"):
+    for file in environment_files(repository.root / "fleet"):
         fleet = yaml.safe_load(file.read_text())
         for settings in (fleet.get("defaults", {}), *fleet["regions"]):
             _remove_third_party_settings(settings)
@@ -60,9 +61,9 @@ class ArgoFleet:
         directory.mkdir()
         git = GitRepository(directory)
         repository = runnable_fleet(git.work)
-        for environment in _hub_environments(read_fleet(repository.root / "fleet")):
-            assert environment.argocd.repo_url
-            repository.change(f"fleet/{environment.name}.yaml", environment.argocd.repo_url, git.url)
+        (url,) = {each.argocd.repo_url for each in _hub_environments(read_fleet(repository.root / "fleet"))}
+        assert url
+        repository.change("fleet/_all.yaml", url, git.url)
         fleet = cls(repository=repository, git=git)
         fleet.synth()
         return fleet

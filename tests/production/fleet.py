@@ -14,7 +14,7 @@ from tests.platform import guides
 from tests.platform.fleet import ENVIRONMENT, REGION, TEAM_NAMESPACE, Fleet
 from tests.pods.network import BRIDGE_ADDRESS
 from tests.pods.node import PAUSE
-from tests.repository import ROOT, git
+from tests.repository import git, standalone_fleet_file
 
 SECOND_REGION: Final = "eu-west-1"
 API_HOST: Final = "api.us-east-1.novacron.example"
@@ -67,7 +67,7 @@ def write(fleet: Fleet) -> None:
 
 
 def _settings(repository_url: str) -> dict[str, Any]:
-    settings = yaml.safe_load((ROOT / "fleet" / f"{ENVIRONMENT}.yaml").read_text())
+    settings = yaml.safe_load(standalone_fleet_file(ENVIRONMENT))
     (original,) = (region for region in settings["regions"] if region["name"] == REGION)
     region = deep_merge(settings.pop("defaults"), original)
     receivers = guides.settings("monitoring", "pagerduty_configs")["defaults"]
@@ -81,7 +81,6 @@ def _settings(repository_url: str) -> dict[str, Any]:
     }
     settings["regions"] = [region, second_region]
     settings["images"]["registry"] = "docker.io"
-    del settings["argocd"]["after"]
     settings["argocd"] |= {"repoURL": repository_url, "lostRegions": [SECOND_REGION]}
     return dict(settings)
 

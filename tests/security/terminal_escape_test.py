@@ -143,7 +143,7 @@ def test_control_characters_in_a_branch_name_are_escaped(repository: Repository)
 
 @pytest.mark.slow
 def test_control_characters_in_a_fleet_file_are_escaped(repository: Repository):
-    fleet = next((repository.root / "fleet").glob("*.yaml"))
+    fleet = next((repository.root / "fleet").glob("[!_]*.yaml"))
     text = fleet.read_text()
     value = json.dumps(f"{SET_TITLE}{BIDI_AND_CONTROLS}")
     fleet.write_text(f"{text}\n{value}: {value}\n")

@@ -472,6 +472,7 @@ STANDALONE = [
             "docs/guides/canary-releases.md",
             "docs/guides/monitoring.md",
             "docs/runbooks/novacron-dwcp-store-away.md",
+            "fleet/_all.yaml",
             "fleet/production.yaml",
         ],
         tests=["tests/production"],

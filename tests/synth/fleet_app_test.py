@@ -14,7 +14,16 @@ import yaml
 from charts_py.charts import workloads
 from charts_py.synth.user_app import user_app
 from tests.in_process_cli import novacron, novacron_output
-from tests.repository import ROOT, Repository, changed_paths, git, program_output, run_program, write_program
+from tests.repository import (
+    ROOT,
+    Repository,
+    changed_paths,
+    git,
+    program_output,
+    run_program,
+    standalone_fleet_file,
+    write_program,
+)
 
 EXAMPLE = ROOT / "examples" / "fleet_app"
 REGION = "generated/lab/lab-1"
@@ -403,8 +412,7 @@ def test_code_in_the_guide_runs(fleet):
     (app / "dashboards.yaml").write_text("{apiVersion: v1, kind: ConfigMap, metadata: {name: dashboards}}")
     (app / "test_app.py").write_text(test)
     shutil.copytree(EXAMPLE / "fleet/app/cache", app / "cache")
-    production = (ROOT / "fleet/production.yaml").read_text()
-    (fleet.root / "fleet/production.yaml").write_text(production.replace("  after: staging\n", ""))
+    (fleet.root / "fleet/production.yaml").write_text(standalone_fleet_file("production"))
     path = f"{ROOT / '.novacron/bin'}{os.pathsep}{os.environ['PATH']}"
     assert "1 passed" in program_output(
         sys.executable, "-m", "pytest", "-q", "fleet/app", cwd=fleet.root, PATH=path

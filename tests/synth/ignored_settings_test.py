@@ -128,9 +128,9 @@ def headlines(location):
 
 
 def test_example_fleets_get_no_warning():
-    files = [*ROOT.glob("fleet/*.yaml"), *ROOT.glob("examples/*/fleet/*.yaml")]
-    assert len(files) > 3
-    assert [line for file in files for line in headlines(file)] == []
+    fleets = [ROOT / "fleet", *ROOT.glob("examples/*/fleet")]
+    assert len(fleets) > 1
+    assert [line for fleet in fleets for line in headlines(fleet)] == []
 
 
 @pytest.mark.parametrize("provider", CLOUDS)

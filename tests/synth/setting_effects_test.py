@@ -4,7 +4,6 @@ import copy
 import json
 from fnmatch import fnmatchcase
 from functools import lru_cache
-from pathlib import Path
 
 import pytest
 import yaml
@@ -24,6 +23,7 @@ from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from charts_py.starter.files import starter_files
 from charts_py.synth.ignored_settings import ignored_setting_warnings
 from tests.fakes.setting_edits import FILE_SETTINGS, REGION_SETTINGS, parent_of
+from tests.repository import standalone_fleet_file
 
 _IN_ADVANCE = "`init` sets it before its feature is enabled, because a later change is disruptive."
 _VALIDATION = "Validation reads it, and reports an entry that matches nothing."
@@ -126,9 +126,7 @@ def starter():
 
 
 def production():
-    fleet = yaml.safe_load((Path(__file__).parents[2] / "fleet/production.yaml").read_text())
-    del fleet["argocd"]["after"]  # Each fleet has one environment.
-    return fleet
+    return yaml.safe_load(standalone_fleet_file("production"))
 
 
 def prepared(fleet, *, mesh):

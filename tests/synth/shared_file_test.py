@@ -7,10 +7,10 @@ from charts_py.causes.explain import explain
 from charts_py.fleet import find_region
 from charts_py.fleet.empty_keys import empty_key_warnings
 from charts_py.fleet.problem import FleetError, headline
-from charts_py.fleet.read import read_fleet, read_for_environment, read_sources
+from charts_py.fleet.read import read_fleet, read_for_environment, read_regions, read_sources
 from charts_py.synth.ignored_settings import ignored_setting_warnings
 from tests.in_process_cli import novacron
-from tests.repository import Repository
+from tests.repository import ROOT, Repository, standalone_fleet_file
 
 
 @pytest.fixture(autouse=True)
@@ -165,3 +165,10 @@ def test_shared_waiver_is_unused_only_if_no_environment_needs_it(tmp_path: Path)
     assert novacron(Repository(root=tmp_path), "synth").returncode == 0
     (row,) = explain(read_sources(Path("fleet")), "dev.waivers.0.rule")
     assert str(row.origin) == "fleet/_all.yaml:3:12"
+
+
+@pytest.mark.parametrize("name", ["example", "staging", "production"])
+def test_standalone_copy_of_an_example_fleet_file_has_the_same_regions(name: str) -> None:
+    file = Path(f"{name}.yaml")
+    file.write_text(standalone_fleet_file(name))
+    assert read_regions(file) == read_regions(ROOT / "fleet" / file)

@@ -63,11 +63,11 @@ HPA = "HorizontalPodAutoscaler.autoscaling novacron/novacron-api-hpa"
             1,
             [
                 f"api-replicas-out-of-range: {HPA} at spec.minReplicas (staging/us-east-1)",
-                "fleet/staging.yaml:18:20: regions[0].api.minReplicas",
+                "fleet/staging.yaml:16:20: regions[0].api.minReplicas",
                 "Validation failed with 1 finding. No manifests were written.",
             ],
         ),
-        ("minReplcas: 3", 2, ["fleet/staging.yaml:18:7: regions[0].api", "did you mean minReplicas?"]),
+        ("minReplcas: 3", 2, ["fleet/staging.yaml:16:7: regions[0].api", "did you mean minReplicas?"]),
     ],
 )
 def test_fleet_error_names_its_line_and_does_not_block_a_chosen_environment(repository, new, code, messages):
