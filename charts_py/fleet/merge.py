@@ -108,7 +108,7 @@ def fleet_version(data: Mapping[str, Any]) -> str:
 def listed_add_ons(defaults: Mapping[str, Any], region: Mapping[str, Any]) -> tuple[str, ...]:
     """Return the keys that are written under a region's `addOns`, including those from `defaults`."""
     merged = deep_merge(deep_merge({}, defaults), region)
-    return tuple(mapping(merged, "addOns"))
+    return tuple(sorted(mapping(merged, "addOns")))
 
 
 def pinned_version(settings: Mapping[str, Any]) -> str | None:
