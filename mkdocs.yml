@@ -134,59 +134,30 @@ nav:
           - reference/alerts.md
       - Runbooks:
           - runbooks/bad-release.md
+          - runbooks/api.md
+          - runbooks/backups.md
+          - runbooks/certificates.md
+          - runbooks/etcd.md
+          - runbooks/operator.md
+          - runbooks/pods.md
+          - runbooks/transfers.md
+          - runbooks/vms.md
           - runbooks/novacron-api-down.md
-          - runbooks/novacron-api-error-budget.md
           - runbooks/novacron-api-error-rate.md
-          - runbooks/novacron-api-latency.md
-          - runbooks/novacron-api-token-expiry.md
-          - runbooks/novacron-backup-check-failed.md
-          - runbooks/novacron-backup-failed.md
           - runbooks/novacron-backup-late.md
-          - runbooks/novacron-backup-upload-failed.md
           - runbooks/novacron-backup-without-consensus.md
-          - runbooks/novacron-backup-without-volume.md
-          - runbooks/novacron-consensus-certificate-expiry.md
-          - runbooks/novacron-consensus-commit-latency.md
-          - runbooks/novacron-consensus-error-budget.md
           - runbooks/novacron-consensus-founded-anew.md
-          - runbooks/novacron-consensus-leader-elections.md
-          - runbooks/novacron-consensus-member-away.md
           - runbooks/novacron-consensus-quorum-lost.md
           - runbooks/novacron-consensus-quorum-unknown.md
-          - runbooks/novacron-consensus-snapshot-late.md
-          - runbooks/novacron-consensus-store-filling.md
-          - runbooks/novacron-consensus-zones-unbalanced.md
-          - runbooks/novacron-copies-fail.md
-          - runbooks/novacron-cpu-high.md
-          - runbooks/novacron-crash-loop.md
-          - runbooks/novacron-drill-failed.md
-          - runbooks/novacron-drill-missed.md
-          - runbooks/novacron-dwcp-certificate-expiry.md
-          - runbooks/novacron-dwcp-compression-failures.md
-          - runbooks/novacron-dwcp-connections-degraded.md
           - runbooks/novacron-dwcp-down.md
-          - runbooks/novacron-dwcp-packet-loss.md
           - runbooks/novacron-dwcp-store-away.md
-          - runbooks/novacron-external-secret-failing.md
           - runbooks/novacron-gateway-error-rate.md
-          - runbooks/novacron-memory-high.md
           - runbooks/novacron-node-lost.md
-          - runbooks/novacron-operator-down.md
-          - runbooks/novacron-out-of-memory.md
-          - runbooks/novacron-pod-not-starting.md
           - runbooks/novacron-postgresql-archive-late.md
           - runbooks/novacron-postgresql-replica-lag.md
           - runbooks/novacron-postgresql-writes-blocked.md
-          - runbooks/novacron-public-certificate-expiry.md
           - runbooks/novacron-redis-keys-unserved.md
-          - runbooks/novacron-region-not-ready.md
           - runbooks/novacron-rollout-stuck.md
-          - runbooks/novacron-vm-copy-damaged.md
-          - runbooks/novacron-vm-copy-late.md
-          - runbooks/novacron-vm-copy-missing.md
-          - runbooks/novacron-vm-drill-late.md
-          - runbooks/novacron-vm-verification-late.md
-          - runbooks/novacron-volume-space.md
           - runbooks/restore-consensus.md
           - runbooks/undo-deleted-keys.md
   - Help and upgrades:

@@ -110,8 +110,8 @@ def unknown_conditions(
             "lastTransitionTime": format_time(now),
             "message": (
                 f"the operator has not updated this status{when}; see "
-                f"docs/runbooks/novacron-operator-down.md. The last known status was {each['status']}: "
-                f"{each['message']}"
+                "docs/runbooks/operator.md#novacronoperatordown. "
+                f"The last known status was {each['status']}: {each['message']}"
             ),
         }
         for each in conditions

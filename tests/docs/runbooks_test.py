@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from charts_py.contract import runbooks
 from charts_py.contract.processes.backup_drill import BackupDrill
 from charts_py.contract.settings.platform import Access, Backup, Bucket, Monitoring
 from charts_py.resources.access import access
@@ -91,18 +92,21 @@ def problems(page: str) -> Iterator[str]:
             yield f"`{command.text}` needs {missing[0]}, which operators lack: mention breakGlass"
 
 
+def runbooks_of(page: Path) -> list[str]:
+    """Return each section of a shared page, or else the whole page."""
+    text = page.read_text()
+    return re.split(r"^#(?=# )", text, flags=re.MULTILINE) if page.name in runbooks.SHARED_PAGES else [text]
+
+
 @pytest.mark.parametrize("alert", ALERTS, ids=lambda alert: alert.name)
-def test_runbook_has_impact_command_urgency_fixes_and_resolution(alert: Alert) -> None:
-    text = (RUNBOOK_DIR / alert.runbook).read_text()
-    title, impact, command, explanation, *_ = text.split("\n\n")
-    assert title == f"# {alert.name}"
+def test_runbook_has_impact_command_urgency_and_fixes(alert: Alert) -> None:
+    page = RUNBOOK_DIR / alert.runbook.partition("#")[0]
+    assert "[`$CLUSTER`](../README.md#runbooks)" in page.read_text().partition("\n## ")[0]
+    (text,) = [each for each in runbooks_of(page) if each.startswith(f"# {alert.name}\n")]
+    _, impact, command, *_ = text.split("\n\n")
     assert re.match(r"\w", impact)
     assert command == f"```bash\n{alert.command}\n```"
-    assert "[`$CLUSTER`](../README.md#runbooks)" in explanation
-    assert re.search(r"^## Causes and fixes\n\n\S", text, re.MULTILINE)
-    assert re.findall(r"^## (.+)", text, re.MULTILINE) == ["Causes and fixes", "Resolution"]
-    assert re.search(r"^\*\*Urgency:\*\* \w", text.partition("\n## ")[0], re.MULTILINE)
-    assert re.search(r"^## Resolution\n\n\w.+", text, re.MULTILINE)
+    assert re.search(r"^\*\*Urgency:\*\* \w.*^- \*\*\S", text, re.MULTILINE | re.DOTALL)
 
 
 @pytest.mark.parametrize("alert", ALERTS, ids=lambda alert: alert.name)
@@ -113,7 +117,7 @@ def test_operators_may_run_the_triage_command_of_each_alert(alert: Alert) -> Non
 
 @pytest.mark.parametrize("page", sorted(RUNBOOK_DIR.glob("*.md")), ids=lambda page: page.stem)
 def test_runbook_commands_name_their_cluster_and_any_need_for_break_glass(page: Path) -> None:
-    assert list(problems(page.read_text())) == []
+    assert [problem for runbook in runbooks_of(page) for problem in problems(runbook)] == []
 
 
 def test_runbook_checker_detects_missing_break_glass_context_and_variables() -> None:

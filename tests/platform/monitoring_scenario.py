@@ -222,7 +222,7 @@ def _check_test_alert(kubectl: Kubectl, webhook: Webhook) -> None:
 def _check_warning(platform: Platform, webhook: Webhook) -> None:
     text = _wait_for_notification(webhook, partial(webhook.slack_text, "NovaCronOutOfMemory"))
     check_contains(f"{names.NAMESPACE}/{OUT_OF_MEMORY_POD} exceeded its memory limit", text)
-    check_contains(f"{names.RUNBOOKS}/novacron-out-of-memory.md", text)
+    check_contains(f"{names.RUNBOOKS}/pods.md#novacronoutofmemory", text)
     check_contains("OOMKilled", run_triage_command(platform, text))
 
 

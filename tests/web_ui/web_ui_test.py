@@ -37,7 +37,7 @@ def test_vm_list_shows_the_most_urgent_first_and_can_be_filtered_and_sorted(site
     expect(row(tab, "w-new")).to_contain_text("no sync has completed yet", ignore_case=True)
     expect(row(tab, "w-old")).to_contain_text("10 h")
     runbook = row(tab, "w-old").get_by_role("link", name="Runbook")
-    expect(runbook).to_have_attribute("href", re.compile(r"/docs/runbooks/novacron-vm-copy-late\.md$"))
+    expect(runbook).to_have_attribute("href", re.compile(r"/docs/runbooks/vms\.md#novacronvmcopylate$"))
     tab.get_by_label("Show").select_option("With problems")
     expect(tab.locator("#list tr")).to_have_count(2)
     tab.get_by_label("Show").select_option("All VMs")

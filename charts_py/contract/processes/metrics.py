@@ -82,7 +82,7 @@ FAILING_REPLICATIONS: Final = _gauge(
     "novacron_api_failing_copies",
     "Replication jobs that are being retried or that failed in the last day. One API pod reports the "
     "count, and the others report 0.",
-    details="A value above 0 triggers [NovaCronCopiesFail](../runbooks/novacron-copies-fail.md).",
+    details="A value above 0 triggers [NovaCronCopiesFail](../runbooks/transfers.md#novacroncopiesfail).",
 )
 REFUSED_REQUESTS: Final = _counter(
     "novacron_api_refused_requests_total",

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from charts_py.contract import names
+from charts_py.contract import runbooks
 from charts_py.contract.region import Region
 from charts_py.resources.monitoring import triage_command
 
@@ -31,9 +30,8 @@ class Alert:
 
     @property
     def runbook(self) -> str:
-        """The file name of the runbook in `docs/runbooks/`, derived from the alert's name."""
-        concern = self.name.removeprefix("NovaCron")
-        return f"{names.PRODUCT}-" + re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "-", concern).lower() + ".md"
+        """The location of the runbook in `docs/runbooks/`: a file name, and possibly an anchor."""
+        return runbooks.location(self.name)
 
     def manifest(self, region: Region) -> dict[str, Any]:
         """Return the rule as an entry of a PrometheusRule group."""
@@ -51,6 +49,6 @@ class Alert:
             "annotations": {
                 "summary": self.summary,
                 "description": f"{self.description}\n{command}",
-                "runbook_url": f"{names.RUNBOOKS}/{self.runbook}",
+                "runbook_url": runbooks.url(self.name),
             },
         }

@@ -1,8 +1,9 @@
+import re
 from pathlib import Path
 
 import pytest
 
-from charts_py.contract import names
+from charts_py.contract import names, runbooks
 from charts_py.resources.argocd import stuck_rollouts
 from charts_py.resources.monitoring.alert import Alert
 from charts_py.resources.monitoring.alerts import ALERTS
@@ -18,9 +19,19 @@ def test_every_alert_has_a_severity_a_summary_a_description_and_a_runbook(alert:
     assert rule["annotations"]["summary"]
     assert alert.description
     assert rule["annotations"]["runbook_url"] == f"{names.RUNBOOKS}/{alert.runbook}"
-    assert (RUNBOOKS_DIR / alert.runbook).is_file()
+    assert (RUNBOOKS_DIR / alert.runbook.partition("#")[0]).is_file()
 
 
 def test_every_runbook_belongs_to_an_alert() -> None:
-    expected = {stuck_rollouts.RUNBOOK, *(alert.runbook for alert in ALERTS)}
-    assert {path.name for path in RUNBOOKS_DIR.glob("novacron-*.md")} == expected
+    own_pages = {stuck_rollouts.RUNBOOK, *(alert.runbook for alert in ALERTS if "#" not in alert.runbook)}
+    assert {path.name for path in RUNBOOKS_DIR.glob("novacron-*.md")} == own_pages
+    sections = {
+        f"{page}#{heading.lower()}"
+        for page in runbooks.SHARED_PAGES
+        for heading in re.findall(r"^## (.+)", (RUNBOOKS_DIR / page).read_text(), re.MULTILINE)
+    }
+    assert sections == {alert.runbook for alert in ALERTS if "#" in alert.runbook}
+
+
+def test_no_critical_alert_shares_its_runbook_page() -> None:
+    assert [alert.name for alert in ALERTS if alert.severity == "critical" and "#" in alert.runbook] == []

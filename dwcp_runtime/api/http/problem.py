@@ -13,7 +13,7 @@ import msgspec
 from aiohttp import web
 from msgspec import Struct
 
-from charts_py.contract import names
+from charts_py.contract import runbooks
 from charts_py.contract.access import http_paths
 from dwcp_runtime.process.http_error import HttpError
 
@@ -46,14 +46,9 @@ class StoreUnreachableError(StoreUnavailableError):
         super().__init__(
             status,
             f"the replica store {reason}",
-            f"{advice}; if the error persists, follow {runbook_url('dwcp-store-away')}",
+            f"{advice}; if the error persists, follow {runbooks.url('NovaCronDwcpStoreAway')}",
             retry_after=5,
         )
-
-
-def runbook_url(runbook_name: str) -> str:
-    """Return the URL of the runbook for the alert with this name."""
-    return f"{names.RUNBOOKS}/{names.PRODUCT}-{runbook_name}.md"
 
 
 def error_response(error: HttpError) -> web.Response:

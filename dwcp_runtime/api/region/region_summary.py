@@ -13,7 +13,7 @@ from typing import Final
 
 from msgspec import Struct, structs
 
-from dwcp_runtime.api.http.problem import runbook_url
+from charts_py.contract import runbooks
 from dwcp_runtime.api.models.region_status import (
     Agent,
     Agents,
@@ -66,12 +66,12 @@ def summarize(
     agent_results = statuses.agents if isinstance(statuses.agents, Mapping) else {}
     by_agent = {address: each for address, each in agent_results.items() if isinstance(each, AgentStatus)}
     problems = {
-        **dict.fromkeys(_quorum_problems(statuses.consensus), "consensus-quorum-lost"),
-        **dict.fromkeys(_member_problems(statuses.consensus), "consensus-member-away"),
+        **dict.fromkeys(_quorum_problems(statuses.consensus), "NovaCronConsensusQuorumLost"),
+        **dict.fromkeys(_member_problems(statuses.consensus), "NovaCronConsensusMemberAway"),
         **_agent_problems(statuses.agents),
         **dict.fromkeys(
             _connection_problems(each for agent in by_agent.values() for each in agent.transfers),
-            "dwcp-connections-degraded",
+            "NovaCronDwcpConnectionsDegraded",
         ),
     }
     return RegionStatusResponse(
@@ -79,7 +79,7 @@ def summarize(
         environment=environment,
         seen_at=seen_at,
         problems=tuple(problems),
-        runbooks={problem: runbook_url(runbook_name) for problem, runbook_name in problems.items()},
+        runbooks={problem: runbooks.url(alert) for problem, alert in problems.items()},
         consensus=_consensus(statuses.consensus),
         agents=_agents(statuses.agents),
         links=_links(link for each in by_agent.values() for link in each.links),
@@ -112,15 +112,17 @@ def _member_problems(cluster: ClusterStatus | QueryFailure) -> Iterator[str]:
 
 
 def _agent_problems(agents: Mapping[str, AgentStatus | QueryFailure] | QueryFailure | None) -> dict[str, str]:
-    """Return each problem with the name of its runbook."""
+    """Return each problem with the alert whose runbook covers it."""
     if isinstance(agents, QueryFailure):
-        return {f"cannot discover the agents: {agents.reason}": "dwcp-down"}
+        return {f"cannot discover the agents: {agents.reason}": "NovaCronDwcpDown"}
     problems = {}
     for address, result in (agents or {}).items():
         if isinstance(result, QueryFailure) and result.is_store:
-            problems[f"the replica store at {address} is unavailable: {result.reason}"] = "dwcp-store-away"
+            problems[f"the replica store at {address} is unavailable: {result.reason}"] = (
+                "NovaCronDwcpStoreAway"
+            )
         elif isinstance(result, QueryFailure):
-            problems[f"agent {address} is unavailable: {result.reason}"] = "dwcp-down"
+            problems[f"agent {address} is unavailable: {result.reason}"] = "NovaCronDwcpDown"
     return problems
 
 

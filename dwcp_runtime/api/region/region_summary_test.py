@@ -1,3 +1,4 @@
+import re
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -82,7 +83,9 @@ def test_every_problem_links_to_an_existing_runbook():
         assert list(status.runbooks) == list(status.problems)
         for url in status.runbooks.values():
             _, _, page = url.partition("/blob/main/")
-            assert (ROOT / page).is_file(), url
+            file, _, anchor = page.partition("#")
+            headings = re.findall(r"^#+ (.+)", (ROOT / file).read_text().lower(), re.MULTILINE)
+            assert not anchor or anchor in headings, url
 
 
 def test_link_is_reached_only_if_every_agent_that_tried_succeeded():

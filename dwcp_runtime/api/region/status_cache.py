@@ -9,8 +9,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from charts_py.contract import runbooks
 from dwcp_runtime.api.http.bodies import Representations
-from dwcp_runtime.api.http.problem import runbook_url
 from dwcp_runtime.api.models import text_format
 from dwcp_runtime.api.region.region_summary import ComponentStatuses, QueryFailure, summarize
 from dwcp_runtime.api.region.status_collector import COMPONENT_TIMEOUT_SECONDS
@@ -80,7 +80,7 @@ class RegionStatusCache:
         finally:
             jobs_task.cancel()
         status = summarize(statuses, region=self._region, environment=self._environment, seen_at=seen_at)
-        failing = dict.fromkeys(describe_failures(jobs), runbook_url("copies-fail"))
+        failing = dict.fromkeys(describe_failures(jobs), runbooks.url("NovaCronCopiesFail"))
         status = replace(
             status,
             problems=(*status.problems, *failing, *self._clocks.problems()),

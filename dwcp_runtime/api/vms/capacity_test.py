@@ -47,6 +47,6 @@ async def test_retention_that_cannot_fit_is_a_problem_unless_the_vm_is_stopped(a
     assert "retaining 3 needs up to 4" in (await api.request("/v1/vms/fits", Accept="text/plain"))[2]
     assert large["remarks"] == [large["retention"]["summary"]]
     assert re.match("retention does not fit: .* use `--keep 9` or lower", large["remarks"][0])
-    assert large["runbook"].endswith("novacron-volume-space.md")
+    assert large["runbook"].endswith("pods.md#novacronvolumespace")
     assert (stopped["retention"], stopped["newest"]["stopped"]) == (None, True)
     assert stopped["remarks"] == ["stopped on its host, so no further recovery point is due"]

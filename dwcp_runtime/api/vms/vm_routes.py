@@ -9,11 +9,11 @@ from typing import Final, TypeVar
 from aiohttp import web
 from msgspec import Struct, structs
 
+from charts_py.contract import runbooks
 from charts_py.contract.access import http_paths
 from dwcp_runtime.api.auth import scoped_token
 from dwcp_runtime.api.auth.guard import CALLER
 from dwcp_runtime.api.http.bodies import TEXT, Representations, json_response
-from dwcp_runtime.api.http.problem import runbook_url
 from dwcp_runtime.api.http.routes import BINARY, NO_CONTENT, ResponseSpec, Routes
 from dwcp_runtime.api.models import text_format
 from dwcp_runtime.api.models.vms import PointWithRecord, Started, StoredVms, Takeover, Vm, Vms, VmWithPoints
@@ -262,19 +262,19 @@ def _add_site_failover_routes(routes: Routes, store: ReplicaStoreClient) -> None
 
 def _annotate(vm: _Vm, region: str) -> _Vm:
     """Add the fields that the replica store does not report: region, notes, runbook and retention summary."""
-    runbook_name = "vm-copy-missing" if vm.newest is None else "vm-copy-late" if vm.why else None
+    alert = "NovaCronVmCopyMissing" if vm.newest is None else "NovaCronVmCopyLate" if vm.why else None
     if vm.damaged_points:
-        runbook_name = "vm-copy-damaged"
+        alert = "NovaCronVmCopyDamaged"
     if (retention := vm.retention) is not None:
         summary = text_format.retention_summary(retention)
         vm = structs.replace(vm, retention=structs.replace(retention, summary=summary))
-        if runbook_name is None and not retention.fits:
-            runbook_name = "volume-space"
+        if alert is None and not retention.fits:
+            alert = "NovaCronVolumeSpace"
     return structs.replace(
         vm,
         region=region,
         remarks=tuple(text_format.remarks(vm)),
-        runbook=None if runbook_name is None else runbook_url(runbook_name),
+        runbook=None if alert is None else runbooks.url(alert),
     )
 
 

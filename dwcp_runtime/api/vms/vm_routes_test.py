@@ -54,8 +54,8 @@ async def test_vms_are_listed_as_json_and_plain_text(api, store):
     # Two VMs link to a runbook: one has no recovery point, and one is overdue.
     assert [each["runbook"] and each["runbook"].rpartition("/")[2] for each in (db, new, web)] == [
         None,
-        "novacron-vm-copy-missing.md",
-        "novacron-vm-copy-late.md",
+        "vms.md#novacronvmcopymissing",
+        "vms.md#novacronvmcopylate",
     ]
     assert new["remarks"] == [new["why"]]
     _, _, text = await api.request("/v1/vms", Accept="text/plain")
@@ -234,7 +234,7 @@ async def test_reread_finds_damage_behind_a_cached_checksum(monkeypatch, api, st
     assert f"# disk vdb in recovery point {POINT} is damaged" in (await curl(api, f"{path}?reread=true"))[1]
     vm = (await api.request("/v1/vms/web-1"))[2]
     assert (list(vm["damaged"]), vm["damaged_points"]) == ([POINT], 1)
-    assert vm["runbook"].endswith("novacron-vm-copy-damaged.md")
+    assert vm["runbook"].endswith("vms.md#novacronvmcopydamaged")
 
 
 async def test_repeated_reread_is_answered_from_the_cache(monkeypatch, api, store):

@@ -9,7 +9,7 @@ from dwcp_runtime.consensus.etcd.formats import messages
 from dwcp_runtime.consensus_client.status import ClusterStatus, Condition, ConditionStatus, Phase, Role
 
 RUNBOOK_QUORUM: Final = "docs/runbooks/novacron-consensus-quorum-lost.md"
-RUNBOOK_MEMBER: Final = "docs/runbooks/novacron-consensus-member-away.md"
+RUNBOOK_MEMBER: Final = "docs/runbooks/etcd.md#novacronconsensusmemberaway"
 
 QUORUM: Final = "QuorumHeld"
 TOLERANCE: Final = "ToleratesFailure"
@@ -173,8 +173,8 @@ def foreign_cluster_conditions(foreign_addresses: Iterable[str]) -> Iterator[Con
         yield Condition("AddressesAreOwn", ConditionStatus.FALSE, "AnotherGroup", message)
 
 
-RUNBOOK_MEMORY: Final = "docs/runbooks/novacron-out-of-memory.md"
-RUNBOOK_SNAPSHOT: Final = "docs/runbooks/novacron-consensus-snapshot-late.md"
+RUNBOOK_MEMORY: Final = "docs/runbooks/pods.md#novacronoutofmemory"
+RUNBOOK_SNAPSHOT: Final = "docs/runbooks/etcd.md#novacronconsensussnapshotlate"
 
 
 def maintenance_conditions(*, kills: int, snapshot_problem: str) -> Iterator[Condition]:

@@ -56,7 +56,7 @@ def test_cluster_without_failure_tolerance_names_the_unreachable_voters():
     assert health.is_healthy(degraded)
     condition = {each.type: each for each in health.conditions(degraded)}[health.TOLERANCE]
     assert (condition.status, condition.reason) == (ConditionStatus.FALSE, "VotersAway")
-    assert condition.runbook == "docs/runbooks/novacron-consensus-member-away.md"
+    assert condition.runbook == "docs/runbooks/etcd.md#novacronconsensusmemberaway"
     assert "c cannot be reached" in condition.message
 
 

@@ -18,7 +18,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.node_filters import Node, Pod, eligibility_obstacle
 from charts_py.contract.settings.dwcp import quorum
 
-_RUNBOOK: Final = "docs/runbooks/novacron-consensus-zones-unbalanced.md"
+_RUNBOOK: Final = "docs/runbooks/etcd.md#novacronconsensuszonesunbalanced"
 
 _MIN_ZONES: Final = 3
 """With fewer zones, one of them always has a majority of the members."""

@@ -54,7 +54,7 @@ spec:
         description: |-
           Prometheus cannot reach any operator pod. While the operator is down, it does not renew certificates, add or update etcd members, or expand volumes.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get pods -n novacron-system -l app=novacron-operator -o wide
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-operator-down.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/operator.md#novacronoperatordown
     - alert: NovaCronNodeLost
       expr: max by (node) (kube_node_status_condition{condition="Ready", status="true"}) == 0
       for: 5m
@@ -80,7 +80,7 @@ spec:
         description: |-
           A component has failed, a rollout has stalled, or the operator is not reporting. The NovaCronRegion status shows the cause.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get novacronregions -n novacron
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-region-not-ready.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/operator.md#novacronregionnotready
     - alert: NovaCronPodNotStarting
       expr: max by (namespace, pod) (kube_pod_container_status_waiting_reason{namespace=~"novacron|novacron-system", pod!~"novacron-spare-room-.+", reason!="CrashLoopBackOff"}) >= 1 or max by (namespace, pod) (kube_pod_init_container_status_waiting_reason{namespace=~"novacron|novacron-system", pod!~"novacron-spare-room-.+", reason!="CrashLoopBackOff"}) >= 1 or max by (namespace, pod) (kube_pod_status_unschedulable{namespace=~"novacron|novacron-system", pod!~"novacron-spare-room-.+"}) >= 1
       for: 10m
@@ -93,7 +93,7 @@ spec:
         description: |-
           Pod {{ $labels.namespace }}/{{ $labels.pod }} is waiting for a container image, a Secret, a volume or a node.
           CLUSTER=us-east-1 POD={{ $labels.pod }} NAMESPACE={{ $labels.namespace }}; kubectl --context $CLUSTER describe pod $POD -n $NAMESPACE
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-pod-not-starting.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/pods.md#novacronpodnotstarting
     - alert: NovaCronApiErrorRate
       expr: sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[5m])) / sum(rate(http_requests_total{job="novacron-api"}[5m])) > 0.05
       for: 5m
@@ -132,7 +132,7 @@ spec:
         description: |-
           The certificate of the API's public host expires within 14 days, has expired, or was never issued. Clients cannot connect without a valid certificate.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get certificates,certificaterequests -n novacron -o wide
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-public-certificate-expiry.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/certificates.md#novacronpubliccertificateexpiry
     - alert: NovaCronExternalSecretFailing
       expr: max by (namespace, name) (label_replace(externalsecret_status_condition{condition="Ready", status="False", exported_namespace=~"novacron|novacron-system|istio-system"} or externalsecret_status_condition{condition="Ready", status="False", name=~"(novacron|postgresql|redis)-.+"}, "namespace", "$1", "exported_namespace", "(.+)")) == 1
       for: 15m
@@ -145,7 +145,7 @@ spec:
         description: |-
           ExternalSecret {{ $labels.namespace }}/{{ $labels.name }} cannot be synced. Its Secret is missing or keeps its old content, so revoked credentials stay valid.
           CLUSTER=us-east-1 NAMESPACE={{ $labels.namespace }}; kubectl --context $CLUSTER get events -n $NAMESPACE --field-selector involvedObject.kind=ExternalSecret
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-external-secret-failing.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/certificates.md#novacronexternalsecretfailing
     - alert: NovaCronApiLatency
       expr: histogram_quantile(0.95, sum by (le) (rate(http_request_duration_seconds_bucket{job="novacron-api"}[5m]))) > 0.5
       for: 10m
@@ -158,7 +158,7 @@ spec:
         description: |-
           The 95th percentile latency of API requests is {{ $value | humanizeDuration }}.
           CLUSTER=us-east-1; kubectl --context $CLUSTER top pods -n novacron -l 'app in (novacron-api,novacron-consensus)'
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-api-latency.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/api.md#novacronapilatency
     - alert: NovaCronCrashLoop
       expr: max_over_time(kube_pod_container_status_waiting_reason{namespace=~"novacron|novacron-system", reason="CrashLoopBackOff"}[5m]) >= 1
       for: 5m
@@ -171,7 +171,7 @@ spec:
         description: |-
           Container {{ $labels.container }} in pod {{ $labels.namespace }}/{{ $labels.pod }} exits shortly after every start.
           CLUSTER=us-east-1 POD={{ $labels.pod }} NAMESPACE={{ $labels.namespace }} CONTAINER={{ $labels.container }}; kubectl --context $CLUSTER logs $POD -n $NAMESPACE -c $CONTAINER --previous --tail=50
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-crash-loop.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/pods.md#novacroncrashloop
     - alert: NovaCronConsensusQuorumLost
       expr: absent(novacron_consensus_has_leader{job="novacron-consensus"} >= 1) unless on () (avg(up{job="apiserver"}) <= 0.5 and avg(up{job="novacron-consensus"}) <= 0.5)
       for: 1m
@@ -210,7 +210,7 @@ spec:
         description: |-
           One zone has too many etcd members. Its loss can stop all writes, and its members may not be scheduled after a restart. The NovaCronRegion status names the member to move.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get novacronregions -n novacron
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-consensus-zones-unbalanced.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/etcd.md#novacronconsensuszonesunbalanced
     - alert: NovaCronConsensusFoundedAnew
       expr: max(novacron_region_founded_anew{job="novacron-operator"}) > 0
       for: 1m
@@ -236,7 +236,7 @@ spec:
         description: |-
           A voting etcd member is unreachable. The region now tolerates fewer failures before it loses its quorum and rejects writes.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get novacronregions -n novacron
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-consensus-member-away.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/etcd.md#novacronconsensusmemberaway
     - alert: NovaCronConsensusCommitLatency
       expr: histogram_quantile(0.99, sum by (le) (rate(novacron_consensus_commit_duration_seconds_bucket{job="novacron-consensus"}[5m]))) > 0.25
       for: 10m
@@ -249,7 +249,7 @@ spec:
         description: |-
           The 99th percentile latency of etcd commits is {{ $value | humanizeDuration }}. Writes are slow.
           CLUSTER=us-east-1; kubectl --context $CLUSTER logs -n novacron -l app=novacron-consensus -c consensus --since=15m --tail=-1 --prefix --ignore-errors | grep -E 'fdatasync|too long'
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-consensus-commit-latency.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/etcd.md#novacronconsensuscommitlatency
     - alert: NovaCronConsensusLeaderElections
       expr: max(increase(novacron_consensus_leader_changes_total{job="novacron-consensus"}[1h])) > 4
       for: 5m
@@ -262,7 +262,7 @@ spec:
         description: |-
           The etcd leader changed {{ $value | humanize }} times in the last hour. Each election briefly pauses writes.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get pods -n novacron -l app=novacron-consensus -o wide
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-consensus-leader-elections.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/etcd.md#novacronconsensusleaderelections
     - alert: NovaCronConsensusSnapshotLate
       expr: max by (pod) (time() - novacron_consensus_last_snapshot_timestamp_seconds{job="novacron-consensus"}) > 7200 or max by (pod) (novacron_consensus_has_leader{job="novacron-consensus"}) == 1 unless max by (pod) (novacron_consensus_last_snapshot_timestamp_seconds{job="novacron-consensus"})
       for: 1h
@@ -275,7 +275,7 @@ spec:
         description: |-
           etcd member {{ $labels.pod }} has no recent local snapshot to use in a recovery from quorum loss.
           CLUSTER=us-east-1 POD={{ $labels.pod }}; kubectl --context $CLUSTER exec $POD -n novacron -c consensus -- dwcp-runtime consensus snapshot
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-consensus-snapshot-late.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/etcd.md#novacronconsensussnapshotlate
     - alert: NovaCronConsensusStoreFilling
       expr: max by (pod) (novacron_consensus_database_bytes{job="novacron-consensus"} / novacron_consensus_database_limit_bytes{job="novacron-consensus"}) > 0.85
       for: 15m
@@ -288,7 +288,7 @@ spec:
         description: |-
           The etcd database on {{ $labels.pod }} is at {{ $value | humanizePercentage }} of its size limit. At the limit, etcd rejects all writes except deletions.
           CLUSTER=us-east-1 POD={{ $labels.pod }}; kubectl --context $CLUSTER exec $POD -n novacron -c consensus -- dwcp-runtime consensus status
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-consensus-store-filling.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/etcd.md#novacronconsensusstorefilling
     - alert: NovaCronApiTokenExpiry
       expr: min by (name) (novacron_api_token_end_timestamp_seconds{job="novacron-api"}) - time() < 14 * 86400
       for: 15m
@@ -301,7 +301,7 @@ spec:
         description: |-
           API token {{ $labels.name }} expires in {{ $value | humanizeDuration }}. Clients that use an expired token get HTTP 401.
           CLUSTER=us-east-1; kubectl --context $CLUSTER logs -n novacron -l app=novacron-api -c api --tail=-1 --prefix --ignore-errors | grep -E 'caller-end|ended-token'
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-api-token-expiry.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/api.md#novacronapitokenexpiry
     - alert: NovaCronCopiesFail
       expr: sum(novacron_api_failing_copies{job="novacron-api"}) > 0
       for: 30m
@@ -314,7 +314,7 @@ spec:
         description: |-
           {{ $value }} replication job(s) have failed or keep being retried. The target regions do not have the current disk images.
           CLUSTER=us-east-1; kubectl --context $CLUSTER exec novacron-dwcp-store-0 -n novacron -c dwcp-network -- curl -s localhost:9101/transfers
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-copies-fail.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/transfers.md#novacroncopiesfail
     - alert: NovaCronConsensusCertificateExpiry
       expr: min(novacron_consensus_certificate_end_timestamp_seconds{job="novacron-consensus"}) - time() < 14 * 86400
       for: 15m
@@ -327,7 +327,7 @@ spec:
         description: |-
           An etcd member's certificate or its CA expires in {{ $value | humanizeDuration }}. The members will then be unable to connect to each other.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get certificates,certificaterequests -n novacron -o wide
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-consensus-certificate-expiry.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/certificates.md#novacronconsensuscertificateexpiry
     - alert: NovaCronVmCopyLate
       expr: time() - min by (vm) (novacron_dwcp_vm_copy_due_timestamp_seconds{job=~"novacron-dwcp-network|novacron-dwcp-store"}) > 0
       for: 5m
@@ -340,7 +340,7 @@ spec:
         description: |-
           The next recovery point of VM {{ $labels.vm }} is overdue by {{ $value | humanizeDuration }}. A failover would lose all changes since its latest one.
           CLUSTER=us-east-1; kubectl --context $CLUSTER exec novacron-dwcp-store-0 -n novacron -c dwcp-network -- curl -s localhost:9101/points
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-vm-copy-late.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/vms.md#novacronvmcopylate
     - alert: NovaCronVmCopyMissing
       expr: max by (vm) (novacron_dwcp_vm_copies{job=~"novacron-dwcp-network|novacron-dwcp-store"}) == 0 and on (vm) (novacron_dwcp_vm_copy_missing_info{job=~"novacron-dwcp-network|novacron-dwcp-store"} or max by (vm) (max_over_time(novacron_dwcp_vm_copies{job=~"novacron-dwcp-network|novacron-dwcp-store"}[1d])) == 0 and on (vm) last_over_time(novacron_dwcp_vm_copies{job=~"novacron-dwcp-network|novacron-dwcp-store"}[1h] offset 1d))
       for: 15m
@@ -353,7 +353,7 @@ spec:
         description: |-
           VM {{ $labels.vm }} has no complete recovery point, so it cannot be failed over to this region. {{ with printf `novacron_dwcp_vm_copy_missing_info{vm=%q}` $labels.vm | query }}The last sync failed: {{ . | first | label "reason" }}{{ else }}No sync has completed for a day.{{ end }}
           CLUSTER=us-east-1; kubectl --context $CLUSTER exec novacron-dwcp-store-0 -n novacron -c dwcp-network -- curl -s localhost:9101/points
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-vm-copy-missing.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/vms.md#novacronvmcopymissing
     - alert: NovaCronVmCopyDamaged
       expr: max by (vm) (max_over_time(novacron_dwcp_vm_damaged_copies{job=~"novacron-dwcp-network|novacron-dwcp-store"}[1h])) > 0
       for: 5m
@@ -366,7 +366,7 @@ spec:
         description: |-
           Verification found {{ $value }} damaged recovery points of VM {{ $labels.vm }}. They cannot be used for a failover, and the replica store's volume may be failing.
           CLUSTER=us-east-1; kubectl --context $CLUSTER exec novacron-dwcp-store-0 -n novacron -c dwcp-network -- curl -s localhost:9101/points
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-vm-copy-damaged.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/vms.md#novacronvmcopydamaged
     - alert: NovaCronVmVerificationLate
       expr: time() - min by (vm) (novacron_dwcp_vm_verification_due_timestamp_seconds{job=~"novacron-dwcp-network|novacron-dwcp-store"}) > 0
       for: 1h
@@ -379,7 +379,7 @@ spec:
         description: |-
           The verification of VM {{ $labels.vm }} is overdue by {{ $value | humanizeDuration }}. Damage to its recovery points could go unnoticed until a failover.
           CLUSTER=us-east-1; kubectl --context $CLUSTER exec novacron-dwcp-store-0 -n novacron -c dwcp-network -- curl -s localhost:9101/points
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-vm-verification-late.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/vms.md#novacronvmverificationlate
     - alert: NovaCronVmDrillLate
       expr: time() - max(novacron_dwcp_vm_drill_due_timestamp_seconds{job=~"novacron-dwcp-network|novacron-dwcp-store"}) > 0
       for: 5m
@@ -392,7 +392,7 @@ spec:
         description: |-
           The last test failover of all VMs failed, or none has passed within store.recovery.drillDays. The VMs replicated to this region might not boot in a real failover.
           CLUSTER=us-east-1; kubectl --context $CLUSTER exec novacron-dwcp-store-0 -n novacron -c dwcp-network -- curl -s localhost:9101/points
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-vm-drill-late.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/vms.md#novacronvmdrilllate
     - alert: NovaCronDwcpCertificateExpiry
       expr: min(novacron_dwcp_certificate_end_timestamp_seconds{job=~"novacron-dwcp-network|novacron-dwcp-store"}) - time() < 14 * 86400
       for: 15m
@@ -405,7 +405,7 @@ spec:
         description: |-
           A DWCP agent's certificate or its CA expires in {{ $value | humanizeDuration }}. Transfers between this region and other regions will then fail.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get certificates,certificaterequests -n novacron -o wide
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-dwcp-certificate-expiry.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/certificates.md#novacrondwcpcertificateexpiry
     - alert: NovaCronDwcpPacketLoss
       expr: avg by (peer) (novacron_dwcp_packet_loss_ratio{job=~"novacron-dwcp-network|novacron-dwcp-store"}) > 0.02
       for: 10m
@@ -418,7 +418,7 @@ spec:
         description: |-
           {{ $value | humanizePercentage }} of the packets sent to {{ $labels.peer }} are lost. Transfers to that region are slow.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get novacronregions -n novacron -o jsonpath='{.items[*].status.links}'
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-dwcp-packet-loss.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/transfers.md#novacrondwcppacketloss
     - alert: NovaCronDwcpCompressionFailures
       expr: sum(rate(novacron_dwcp_encoding_failures_total{job=~"novacron-dwcp-network|novacron-dwcp-store"}[5m])) / sum(rate(novacron_dwcp_encoded_blocks_total{job=~"novacron-dwcp-network|novacron-dwcp-store"}[5m])) > 0.01
       for: 10m
@@ -431,7 +431,7 @@ spec:
         description: |-
           {{ $value | humanizePercentage }} of blocks fail decoding or checksum verification and are resent. Files arrive intact, but transfers use more bandwidth.
           CLUSTER=us-east-1; kubectl --context $CLUSTER logs -n novacron -l 'app in (novacron-dwcp-network,novacron-dwcp-store)' -c dwcp-network --tail=-1 --prefix --ignore-errors | grep -E corrupt
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-dwcp-compression-failures.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/transfers.md#novacrondwcpcompressionfailures
     - alert: NovaCronDwcpConnectionsDegraded
       expr: sum by (peer) (novacron_dwcp_connections{job=~"novacron-dwcp-network|novacron-dwcp-store", state="degraded"}) / sum by (peer) (novacron_dwcp_connections{job=~"novacron-dwcp-network|novacron-dwcp-store"}) > 0.2
       for: 10m
@@ -444,7 +444,7 @@ spec:
         description: |-
           {{ $value | humanizePercentage }} of the connections to {{ $labels.peer }} are losing packets or cannot be established. Transfers to that region are slow or stalled.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get novacronregions -n novacron -o jsonpath='{.items[*].status.links}'
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-dwcp-connections-degraded.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/transfers.md#novacrondwcpconnectionsdegraded
     - alert: NovaCronDwcpStoreAway
       expr: absent(kube_statefulset_status_replicas_ready{namespace="novacron", statefulset="novacron-dwcp-store"} >= 1) or absent(up{job="novacron-dwcp-store"} == 1)
       for: 10m
@@ -470,7 +470,7 @@ spec:
         description: |-
           Container {{ $labels.container }} in pod {{ $labels.namespace }}/{{ $labels.pod }} is using {{ $value | humanizePercentage }} of its memory limit, excluding the page cache. At 100%, the kernel kills it.
           CLUSTER=us-east-1 NAMESPACE={{ $labels.namespace }}; kubectl --context $CLUSTER top pods -n $NAMESPACE --containers --sort-by=memory
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-memory-high.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/pods.md#novacronmemoryhigh
     - alert: NovaCronOutOfMemory
       expr: max by (namespace, pod, container) (increase(novacron_consensus_memory_kills_total{job="novacron-consensus"}[1h])) > 0 or max by (namespace, pod, container) (increase(kube_pod_container_status_restarts_total{namespace=~"novacron|novacron-system"}[1h])) > 0 and max by (namespace, pod, container) (kube_pod_container_status_last_terminated_reason{namespace=~"novacron|novacron-system", reason="OOMKilled"}) == 1
       for: 0m
@@ -483,7 +483,7 @@ spec:
         description: |-
           Container {{ $labels.container }} in pod {{ $labels.namespace }}/{{ $labels.pod }} exceeded its memory limit in the last hour, and the kernel killed one of its processes.
           CLUSTER=us-east-1 POD={{ $labels.pod }} NAMESPACE={{ $labels.namespace }}; kubectl --context $CLUSTER describe pod $POD -n $NAMESPACE
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-out-of-memory.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/pods.md#novacronoutofmemory
     - alert: NovaCronCpuHigh
       expr: sum by (namespace, pod, container) (rate(container_cpu_usage_seconds_total{namespace=~"novacron|novacron-system", container!=""}[5m])) / max by (namespace, pod, container) (kube_pod_container_resource_requests{namespace=~"novacron|novacron-system", resource="cpu"}) > 0.9
       for: 15m
@@ -496,7 +496,7 @@ spec:
         description: |-
           Container {{ $labels.container }} in pod {{ $labels.namespace }}/{{ $labels.pod }} is using {{ $value | humanizePercentage }} of its CPU request. It can slow down if its node has no spare CPU.
           CLUSTER=us-east-1 NAMESPACE={{ $labels.namespace }}; kubectl --context $CLUSTER top pods -n $NAMESPACE --containers --sort-by=cpu
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-cpu-high.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/pods.md#novacroncpuhigh
     - alert: NovaCronPostgresqlWritesBlocked
       expr: absent(cnpg_pg_replication_streaming_replicas{job="novacron-postgresql"} >= 2)
       for: 2m
@@ -561,7 +561,7 @@ spec:
         description: |-
           PVC {{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} free space. When it is full, its pod can no longer write data.
           CLUSTER=us-east-1 CLAIM={{ $labels.persistentvolumeclaim }} NAMESPACE={{ $labels.namespace }}; kubectl --context $CLUSTER describe pvc $CLAIM -n $NAMESPACE
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-volume-space.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/pods.md#novacronvolumespace
     - alert: NovaCronBackupFailed
       expr: max_over_time((time() * (sum by (schedule) (velero_backup_failure_total{schedule=~"novacron-.+"} + velero_backup_partial_failure_total{schedule=~"novacron-.+"} + velero_backup_validation_failure_total{schedule=~"novacron-.+"}) > bool sum by (schedule) (velero_backup_failure_total{schedule=~"novacron-.+"} offset 1m + velero_backup_partial_failure_total{schedule=~"novacron-.+"} offset 1m + velero_backup_validation_failure_total{schedule=~"novacron-.+"} offset 1m)))[25h:1m]) > ((max by (schedule) (velero_backup_last_successful_timestamp{schedule=~"novacron-.+"}) and max by (schedule) (velero_backup_failure_total{schedule=~"novacron-.+"})) or 0 * sum by (schedule) (velero_backup_failure_total{schedule=~"novacron-.+"} + velero_backup_partial_failure_total{schedule=~"novacron-.+"} + velero_backup_validation_failure_total{schedule=~"novacron-.+"}))
       for: 5m
@@ -574,7 +574,7 @@ spec:
         description: |-
           The latest backup of Velero schedule {{ $labels.schedule }} is incomplete. A restore might have to use an older backup.
           CLUSTER=us-east-1 SCHEDULE={{ $labels.schedule }}; kubectl --context $CLUSTER get backups.velero.io -l velero.io/schedule-name=$SCHEDULE -n velero -o custom-columns=NAME:.metadata.name,STATUS:.status.phase,ERRORS:.status.errors,HOOKS:.status.hookStatus.hooksFailed,WHY:.status.failureReason
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-backup-failed.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/backups.md#novacronbackupfailed
     - alert: NovaCronBackupLate
       expr: time() - (max by (schedule) (velero_backup_last_successful_timestamp{schedule="novacron-hourly-backup"}) and max by (schedule) (velero_backup_failure_total{schedule=~"novacron-.+"})) > 7200 or time() - (max by (schedule) (velero_backup_last_successful_timestamp{schedule=~"novacron-daily-full-backup|novacron-cross-region-backup"}) and max by (schedule) (velero_backup_failure_total{schedule=~"novacron-.+"})) > 108000 or absent(velero_backup_last_successful_timestamp{schedule="novacron-hourly-backup"}) or (max by (schedule) (velero_backup_failure_total{schedule=~"novacron-.+"}) and max by (schedule) (velero_backup_failure_total{schedule=~"novacron-daily-full-backup|novacron-cross-region-backup"} offset 30h) unless (max by (schedule) (velero_backup_last_successful_timestamp{schedule=~"novacron-.+"}) and max by (schedule) (velero_backup_failure_total{schedule=~"novacron-.+"})))
       for: 90m
@@ -600,7 +600,7 @@ spec:
         description: |-
           Velero uploads to object storage failed or were canceled in the last hour. The affected backups cannot restore those volumes.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get datauploads -n velero -o custom-columns=NAME:.metadata.name,STATUS:.status.phase,NODE:.status.node,WHY:.status.message
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-backup-upload-failed.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/backups.md#novacronbackupuploadfailed
     - alert: NovaCronBackupWithoutConsensus
       expr: absent(kube_deployment_status_replicas_available{namespace="novacron", deployment="novacron-consensus-backup"} >= 1)
       for: 15m
@@ -626,7 +626,7 @@ spec:
         description: |-
           No recent backup has the data of PVC {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }}. If the volume is lost, its current data cannot be restored.
           CLUSTER=us-east-1 NAMESPACE={{ $labels.namespace }} CLAIM={{ $labels.persistentvolumeclaim }}; kubectl --context $CLUSTER logs -n novacron-system -l app=novacron-operator --tail=-1 | grep $NAMESPACE/$CLAIM
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-backup-without-volume.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/backups.md#novacronbackupwithoutvolume
     - alert: NovaCronBackupCheckFailed
       expr: time() - max(novacron_backup_check_timestamp_seconds{job="novacron-operator"}) > 900
       for: 30m
@@ -639,7 +639,7 @@ spec:
         description: |-
           The operator cannot read the volumes or Velero's uploads. A volume could be missing from the backups without an alert.
           CLUSTER=us-east-1; kubectl --context $CLUSTER logs -n novacron-system -l app=novacron-operator --tail=-1 | grep backup-coverage
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-backup-check-failed.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/backups.md#novacronbackupcheckfailed
     - alert: NovaCronDrillFailed
       expr: max(novacron_drill_passed{job="novacron-operator"}) < 1
       for: 150m
@@ -652,7 +652,7 @@ spec:
         description: |-
           The restore test could not restore and read the latest backup. That backup might be unusable if the region is lost.
           CLUSTER=us-east-1; kubectl --context $CLUSTER describe configmap novacron-drill -n novacron-drill
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-drill-failed.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/backups.md#novacrondrillfailed
     - alert: NovaCronDrillMissed
       expr: time() - max(novacron_drill_begun_timestamp_seconds{job="novacron-operator"} or kube_cronjob_created{namespace="novacron-drill", cronjob="novacron-drill"}) > 3024000 or absent(novacron_drill_begun_timestamp_seconds{job="novacron-operator"} or kube_cronjob_created{namespace="novacron-drill", cronjob="novacron-drill"})
       for: 1h
@@ -665,7 +665,7 @@ spec:
         description: |-
           The region's recent backups have not been tested and might not be restorable.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get cronjobs,jobs,pods -n novacron-drill
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-drill-missed.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/backups.md#novacrondrillmissed
     - alert: NovaCronApiErrorBudget
       expr: ((sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[1h])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[1h])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[1h])) > 0.0144 and (sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[5m])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[5m])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[5m])) > 0.0144) or ((sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[6h])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[6h])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[6h])) > 0.006 and (sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[30m])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[30m])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[30m])) > 0.006) or ((sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[1d])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[1d])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[1d])) > 0.003 and (sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[2h])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[2h])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[2h])) > 0.003) or ((sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[3d])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[3d])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[3d])) > 0.001 and (sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[6h])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[6h])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[6h])) > 0.001)
       for: 2m
@@ -678,7 +678,7 @@ spec:
         description: |-
           The regional API has a failure rate of {{ $value | humanizePercentage }}. Its SLO allows 0.1% over 30 days.
           CLUSTER=us-east-1; kubectl --context $CLUSTER logs -n novacron -l app=novacron-api -c api --since=6h --tail=-1 --prefix --ignore-errors | grep -E request-fault
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-api-error-budget.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/api.md#novacronapierrorbudget
     - alert: NovaCronConsensusErrorBudget
       expr: (1 - max(avg_over_time(novacron_consensus_quorum_held{job="novacron-consensus"}[1h])) > 0.0144 and 1 - max(avg_over_time(novacron_consensus_quorum_held{job="novacron-consensus"}[5m])) > 0.0144) or (1 - max(avg_over_time(novacron_consensus_quorum_held{job="novacron-consensus"}[6h])) > 0.006 and 1 - max(avg_over_time(novacron_consensus_quorum_held{job="novacron-consensus"}[30m])) > 0.006) or (1 - max(avg_over_time(novacron_consensus_quorum_held{job="novacron-consensus"}[1d])) > 0.003 and 1 - max(avg_over_time(novacron_consensus_quorum_held{job="novacron-consensus"}[2h])) > 0.003) or (1 - max(avg_over_time(novacron_consensus_quorum_held{job="novacron-consensus"}[3d])) > 0.001 and 1 - max(avg_over_time(novacron_consensus_quorum_held{job="novacron-consensus"}[6h])) > 0.001)
       for: 2m
@@ -691,4 +691,4 @@ spec:
         description: |-
           The etcd cluster has a failure rate of {{ $value | humanizePercentage }}. Its SLO allows 0.1% over 30 days.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get pods -n novacron -l app=novacron-consensus -o wide
-        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-consensus-error-budget.md
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/etcd.md#novacronconsensuserrorbudget
