@@ -1,4 +1,4 @@
-"""Keep a namespace in the Schedules while an override leaves a region at a commit with volumes in it."""
+"""Adapt the backups' namespaces and exclusions to the older commit at which an override leaves a region."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from charts_py.contract.accessors import identify
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.repository import GENERATED
@@ -15,7 +16,7 @@ from charts_py.output.canonical import to_yaml
 from charts_py.resources.argocd.deployed import Deployed
 from charts_py.resources.argocd.layers import RegionLayer
 from charts_py.resources.argocd.overrides import held_regions
-from charts_py.resources.backup import team_namespaces
+from charts_py.resources.backup import exclusions, team_namespaces
 from charts_py.synth.committed import Committed
 from charts_py.synth.generated_version import Version, read_commit
 
@@ -37,38 +38,48 @@ def with_pinned_namespaces(
     held = list(_held_layers(region, argocd, layers))
     if not pinned and not held:
         return built
-    schedules = {
+    backup_objects = {
         path: objects[0]
         for path, objects in built.objects.items()
-        if team_namespaces.is_generated_schedule(objects[0])
+        if team_namespaces.is_generated_schedule(objects[0]) or exclusions.is_policy(objects[0])
     }
-    if not schedules:
+    if not backup_objects:
         return built
 
-    paths = [f"{GENERATED}/{region.path}/{path}" for path in schedules]
-    previous = team_namespaces.scheduled([each for old in committed.replaced for each in _read(old, paths)])
+    paths = [f"{GENERATED}/{region.path}/{path}" for path in backup_objects]
+    recorded = [each for old in committed.replaced for each in _read(old, paths)]
+    previous = team_namespaces.scheduled(recorded)
 
     # Git does not show which commit a held layer runs, but its AppProject keeps each namespace it has had.
     namespaces = {name for name in previous if any(_may_use(each, name, committed.deployed) for each in held)}
+    excluded: set[str] = set()
 
-    # The current objects can exclude a volume or a namespace that the pinned ones use.
-    running = list(built.manifests)
+    older: list[Manifest] = []
     for layer in pinned:
         if layer.override and layer.pinned and layer.pinned.objects:
-            running += _read(
-                read_commit(root.absolute(), layer.override), list(layer.pinned.objects.values())
-            )
+            older += _read(read_commit(root.absolute(), layer.override), list(layer.pinned.objects.values()))
             continue
-        # A shallow clone lacks the commit. The run that added the override has recorded its namespaces.
+        # A shallow clone lacks the commit. The run that added the override has recorded what it needs.
         namespaces |= previous
-    namespaces |= team_namespaces.with_volumes(region, running)
-    namespaces -= team_namespaces.excluded_by_label(running)
+        excluded |= exclusions.refused(recorded)
+
+    # The current objects can exclude a volume or a namespace that the pinned ones use.
+    both = [*built.manifests, *older]
+    namespaces |= team_namespaces.with_volumes(region, both)
+    namespaces -= team_namespaces.excluded_by_label(both)
+
+    replaced = {identity for layer in pinned for identity in layer.objects}
+    running = [each for each in built.manifests if identify(each) not in replaced]
+    excluded |= exclusions.excluded_patterns([*running, *older])
 
     files, objects = dict(built.files), dict(built.objects)
-    for path, schedule in schedules.items():
-        extended = team_namespaces.including(namespaces, schedule)
+    for path, manifest in backup_objects.items():
+        if exclusions.is_policy(manifest):
+            adapted = exclusions.refusing(excluded, manifest)
+        else:
+            adapted = team_namespaces.including(namespaces, manifest)
         header = files[path].partition(b"\n")[0].decode().removeprefix("# ")
-        files[path], objects[path] = to_yaml(extended, header), (extended,)
+        files[path], objects[path] = to_yaml(adapted, header), (adapted,)
     return replace(built, files=files, objects=objects)
 
 

@@ -3,24 +3,19 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from functools import partial
 from typing import Any
 
 from charts_py.causes.attribution import PlacedObject
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, text
-from charts_py.contract.backup_coverage.declared import (
-    EXCLUDES_ANNOTATION,
-    Exclusion,
-    declared_claims,
-    pod_template,
-)
+from charts_py.contract.backup_coverage.declared import Exclusion, declared_claims, excluded_ephemeral_volumes
 from charts_py.contract.grouping import group_by
 from charts_py.contract.labels import NO_BACKUP
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
-from charts_py.resources.backup import team_namespaces
+from charts_py.resources.backup import exclusions, team_namespaces
 from charts_py.resources.mesh.mesh import extend_injection_policy
 
 
@@ -38,9 +33,11 @@ def with_team_backups(region: Region, objects: Sequence[PlacedObject]) -> list[P
         identity = ObjectId.of(placed.manifest)
         if team_namespaces.is_generated_schedule(placed.manifest):
             placed = placed.converted(partial(team_namespaces.including, namespaces))
+        elif exclusions.is_policy(placed.manifest):
+            placed = placed.converted(partial(exclusions.refusing, exclusions.excluded_patterns(manifests)))
         elif identity.name == names.SIDECAR_POLICY:
             placed = placed.converted(partial(extend_injection_policy, namespaces))
-        if identity in by_owner or _excluded_ephemeral_claims(identity, placed.manifest):
+        if identity in by_owner or excluded_ephemeral_volumes(identity, placed.manifest):
             claim_names = [each.name for each in by_owner.get(identity, ())]
             placed = placed.converted(partial(_with_exclusion_labels, identity, claim_names))
         result.append(placed)
@@ -52,14 +49,9 @@ def _with_exclusion_labels(identity: ObjectId, claim_names: Collection[str], man
     labeled = copy.deepcopy(manifest)
     candidates = mappings(labeled, "spec", "volumeClaimTemplates") or [labeled]
     claims: list[Any] = [each for each in candidates if text(each, "metadata", "name") in claim_names]
-    for claim in [*claims, *_excluded_ephemeral_claims(identity, labeled)]:
+    for volume in excluded_ephemeral_volumes(identity, labeled):
+        claims.append(mapping(volume, "ephemeral", "volumeClaimTemplate"))
+    for claim in claims:
         labels = {NO_BACKUP: "true", **mapping(claim, "metadata", "labels")}
         claim["metadata"] = {**mapping(claim, "metadata"), "labels": labels}
     return labeled
-
-
-def _excluded_ephemeral_claims(identity: ObjectId, manifest: Manifest) -> list[Mapping[str, Any]]:
-    template = pod_template(identity, manifest)
-    excluded = text(template, "metadata", "annotations", EXCLUDES_ANNOTATION).split(",")
-    volumes = [each for each in mappings(template, "spec", "volumes") if text(each, "name") in excluded]
-    return [claim for each in volumes if (claim := mapping(each, "ephemeral", "volumeClaimTemplate"))]

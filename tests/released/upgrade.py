@@ -33,7 +33,7 @@ OPTIONAL = {
 
 FOR_VOLUME_BACKUPS = (
     *("novacron-backup-claims", "novacron-backup-coverage", "novacron-volume-policy"),
-    "novacron-backup-password",
+    *("novacron-backup-excluded-files", "novacron-backup-excluded-snapshots", "novacron-backup-password"),
 )
 """The names of the objects that 3.7 and 4.0 add to a region with backups."""
 

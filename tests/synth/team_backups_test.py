@@ -1,13 +1,14 @@
 """The Schedules include the volumes that a fleet deploys, and `novacron diff` names each change."""
 
 import json
+import re
 
 import pytest
 import yaml
 
 from charts_py.contract import labels, names
 from charts_py.contract.backup_coverage.declared import EXCLUDES_ANNOTATION
-from charts_py.resources.backup import team_namespaces
+from charts_py.resources.backup import exclusions, team_namespaces
 from tests.fakes.team_fleet import TeamFleet, claim, config_map, deployment, namespace
 from tests.in_process_cli import novacron
 from tests.lab import lab
@@ -80,6 +81,25 @@ def test_secrets_of_a_namespace_without_a_wanted_volume_stay_out(case):
     assert team_namespaces.with_volumes(lab(), WITHOUT_VOLUMES[case]) == set()
 
 
+def is_refused(patterns, claim_name):
+    return any(re.search(each, claim_name) for each in patterns)
+
+
+@pytest.mark.parametrize(
+    ("objects", "refused", "admitted"),
+    [
+        ([claim("shop"), web(CLAIM_VOLUME, excludes="files")], "shop/data", "shop/data-2"),
+        ([labeled(claim("shop"))], "shop/data", "workshop/data"),
+        ([stateful_set("data", "cache", excludes="cache")], "shop/cache-db-12", "shop/data-db-0"),
+        ([web(EPHEMERAL, excludes="files")], "shop/web-7d4b9c6f5-x7k2p-files", "shop/web-upload-files"),
+    ],
+)
+def test_policy_refuses_only_the_pvcs_of_an_excluded_volume(objects, refused, admitted):
+    patterns = exclusions.excluded_patterns(objects)
+    assert is_refused(patterns, refused)
+    assert not is_refused(patterns, admitted)
+
+
 def edit(fleet, **settings):
     fleet.write("fleet/lab.yaml", yaml.safe_dump(fleet.read("fleet/lab.yaml") | settings))
 
@@ -106,6 +126,10 @@ def scheduled(fleet):
     first, *others = (team_namespaces.scheduled([each]) for each in generated(fleet, "Schedule.velero*"))
     assert others == [first, first]
     return first - OWN
+
+
+def refused(fleet):
+    return exclusions.refused(generated(fleet, "core/backup/ValidatingAdmissionPolicy.*"))
 
 
 def backup_risks(fleet):
@@ -144,6 +168,7 @@ def test_volumes_of_charts_and_manifests_are_scheduled_until_their_pods_exclude_
     claims = [pvc, ephemeral, *database["spec"]["volumeClaimTemplates"]]
     values = [each["metadata"].get("labels", {}).get(labels.NO_BACKUP) for each in claims]
     assert values == ["true", "true", None, "true"]
+    assert is_refused(refused(fleet), "shop/data")
 
 
 @pytest.mark.slow
@@ -173,6 +198,24 @@ def test_volume_of_a_pinned_commit_stays_scheduled_even_in_a_shallow_clone(fleet
     clone = TeamFleet(root=fleet.root.parent / "clone")
     assert novacron(clone, "synth").returncode == 0
     assert scheduled(clone) == {"shop"}
+
+
+@pytest.mark.slow
+def test_exclusions_follow_the_pinned_commit_even_in_a_shallow_clone(fleet):
+    fleet.set_directory("shop", namespace("shop"), claim("shop"), web(CLAIM_VOLUME, excludes="files"))
+    excluding = fleet.commit()
+    fleet.set_directory("shop", namespace("shop"), claim("shop"), stateful_set("cache", excludes="cache"))
+    fleet.commit()
+    assert refused(fleet) == {"^shop/cache-db-[0-9]+$"}
+
+    override(fleet, "app/shop", one=excluding)
+    fleet.commit()
+    assert refused(fleet) == {"^shop/data$"}
+
+    git(fleet.root, "clone", "--quiet", "--depth=1", fleet.root.as_uri(), "../clone")
+    clone = TeamFleet(root=fleet.root.parent / "clone")
+    assert novacron(clone, "synth").returncode == 0
+    assert refused(clone) == {"^shop/data$"}
 
 
 def override(fleet, layer, **commits):

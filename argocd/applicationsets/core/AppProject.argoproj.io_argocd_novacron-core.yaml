@@ -108,6 +108,12 @@ spec:
     name: novacron-backup-claims
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
+    name: novacron-backup-excluded-files
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicy
+    name: novacron-backup-excluded-snapshots
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicy
     name: novacron-backup-password
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
@@ -136,6 +142,12 @@ spec:
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-backup-claims
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicyBinding
+    name: novacron-backup-excluded-files
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicyBinding
+    name: novacron-backup-excluded-snapshots
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-backup-password

@@ -95,6 +95,19 @@ def declared_claims(manifests: Iterable[Manifest]) -> list[DeclaredClaim]:
     return claims
 
 
+def excluded_ephemeral_volumes(owner: ObjectId, manifest: Manifest) -> list[Mapping[str, Any]]:
+    """Return the ephemeral volumes that the object's pods exclude, unless a label of the claim disagrees."""
+    template = pod_template(owner, manifest)
+    excluded = text(template, "metadata", "annotations", EXCLUDES_ANNOTATION).split(",")
+    volumes = []
+    for volume in mappings(template, "spec", "volumes"):
+        claim = mapping(volume, "ephemeral", "volumeClaimTemplate")
+        label = string_map(claim, "metadata", "labels").get(NO_BACKUP, "true")
+        if claim and text(volume, "name") in excluded and label == "true":
+            volumes.append(volume)
+    return volumes
+
+
 def pod_template(owner: ObjectId, manifest: Manifest) -> Mapping[str, Any]:
     """Return an empty mapping if the object creates no pods."""
     kind = WORKLOAD_KINDS.get(qualified_kind(owner))

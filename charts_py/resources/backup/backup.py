@@ -14,7 +14,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes.commands import SAVE_COMMAND
 from charts_py.contract.region import Region
 from charts_py.resources.backup import consensus as consensus_backup
-from charts_py.resources.backup import coverage, password, temporary_claims, volume_policy
+from charts_py.resources.backup import coverage, exclusions, password, temporary_claims, volume_policy
 from charts_py.resources.backup import locations as backup_locations
 from charts_py.resources.backup.locations import snapshot_location_names, velero_object
 from charts_py.resources.backup.plans import BackupPlan, region_plans
@@ -30,6 +30,7 @@ def manifests(region: Region) -> list[Manifest]:
         volume_policy.config_map(region),
         *temporary_claims.manifests(),
         *password.manifests(),
+        *exclusions.manifests(),
         *schedules(region),
     ]
 

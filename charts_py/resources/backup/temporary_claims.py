@@ -14,8 +14,10 @@ from charts_py.resources.admission import forbid_unless, match_writes, validatin
 
 POLICY: Final = f"{names.PRODUCT}-backup-claims"
 
-_GENERATED_NAME: Final = "(.+-|.{58})[bcdfghjklmnpqrstvwxz2456789]{5}"
-"""The API server cuts a `generateName` to 58 characters, and appends five of these."""
+RANDOM_SUFFIX: Final = "[bcdfghjklmnpqrstvwxz2456789]{5}"
+
+_GENERATED_NAME: Final = "(.+-|.{58})" + RANDOM_SUFFIX
+"""The API server cuts a `generateName` to 58 characters, and appends the suffix."""
 
 TEMPORARY_NAME: Final = f"^({_GENERATED_NAME}|{names.PRODUCT}-files-[0-9a-f-]{{36}})(-cache)?$"
 """A temporary PVC has the name of its upload or download. A claimRef does not show the PVC's owner."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import math
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract import labels, names
@@ -15,7 +15,6 @@ from charts_py.contract.backup_coverage.records import Selection
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule
-from charts_py.contract.workload_kinds import WORKLOAD_KINDS
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import POSTGRESQL, ObjectReview
 from charts_py.review.postgresql import archive_of
@@ -180,7 +179,7 @@ def public_password_refused(review: ObjectReview, cluster: ClusterChange) -> Ite
 
 
 @on_apply
-def backups_widened(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
+def backups_widened(review: ObjectReview) -> Iterator[Finding]:
     if not (review.updated and review.is_a(_SCHEDULE)):
         return
     before, after = _selection(review.old), _selection(review.new)
@@ -195,23 +194,6 @@ def backups_widened(review: ObjectReview, cluster: ClusterChange) -> Iterator[Fi
             + ", ".join(sorted(added)),
             f"label each PVC or Secret that must stay out {labels.NO_BACKUP}=true",
         )
-    if added and (volumes := _unlabeled_exclusions(cluster, added)):
-        yield Finding(
-            RiskRule.BACKUPS_WIDENED,
-            f"snapshots include these volumes, although their pods exclude them: {', '.join(volumes)}",
-            f"label their PVCs {labels.NO_BACKUP}=true with kubectl, or first remove the override that keeps "
-            "the label from them",
-        )
-
-
-def _unlabeled_exclusions(cluster: ClusterChange, namespaces: Collection[str]) -> list[str]:
-    """Velero's snapshots ignore the pods' annotation. Synth adds a label, which an override can hold back."""
-    objects = cluster.remaining("PersistentVolumeClaim", *WORKLOAD_KINDS)
-    return sorted(
-        f"{claim.owner.namespace}/{claim.name}"
-        for claim in declared_claims(objects)
-        if claim.exclusion is Exclusion.BY_PODS and claim.owner.namespace in namespaces
-    )
 
 
 def _selection(schedule: Manifest | None) -> Selection:

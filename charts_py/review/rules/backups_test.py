@@ -1,13 +1,11 @@
 import pytest
 
-from charts_py.contract.backup_coverage.declared import EXCLUDES_ANNOTATION
-from charts_py.contract.labels import NO_BACKUP, RECOVERING
+from charts_py.contract.labels import RECOVERING
 from charts_py.contract.settings.databases import Postgresql
 from charts_py.contract.settings.platform import Backup, Bucket
 from charts_py.resources.backup import locations, password
 from charts_py.resources.postgresql import postgresql
-from tests.fakes.reviewed_change import REGION, manifest, ratings, risks
-from tests.fakes.team_fleet import claim, deployment
+from tests.fakes.reviewed_change import REGION, manifest, ratings
 from tests.lab import lab
 
 DELETED, CHANGED = {"danger data-deleted"}, {"warning backups-kept-differently"}
@@ -61,19 +59,3 @@ def test_password_policy_warns_only_in_a_region_that_already_has_backups():
     after = [schedule, *password.manifests()]
     assert "warning backups-end" in ratings([schedule], after)
     assert "warning backups-end" not in ratings([], after)
-
-
-@pytest.mark.parametrize(("labels", "is_named"), [({}, True), ({NO_BACKUP: "true"}, False)])
-def test_new_namespace_names_the_volume_that_only_its_pod_excludes(labels, is_named):
-    def schedule(*namespaces):
-        template = {"includedNamespaces": ["novacron", *namespaces]}
-        return manifest("Schedule.velero.io", "hourly", {"spec": {"template": template}}, namespace="velero")
-
-    data, web = claim("shop"), deployment("shop")
-    data["metadata"]["labels"] = labels
-    pod = web["spec"]["template"]
-    pod["metadata"]["annotations"] = {EXCLUDES_ANNOTATION: "files"}
-    pod["spec"]["volumes"] = [{"name": "files", "persistentVolumeClaim": {"claimName": "data"}}]
-
-    found = risks([schedule(), data, web], [schedule("shop"), data, web])
-    assert any(each.problem.endswith("their pods exclude them: shop/data") for each in found) is is_named
