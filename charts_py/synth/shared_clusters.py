@@ -28,7 +28,7 @@ from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from charts_py.resources.prerequisites.externals import externals
 from charts_py.validation.checks import registry, severity
 from charts_py.validation.checks.rules.uniqueness import duplicate_object
-from charts_py.validation.schemas.check import RULE, RULE_MISSING, SchemaCheck
+from charts_py.validation.schemas.check import RULE, RULE_MISSING, RULE_NOT_EVALUATED, SchemaCheck
 
 if TYPE_CHECKING:
     from charts_py.synth.builder import BuildResult
@@ -36,7 +36,9 @@ if TYPE_CHECKING:
 NeighborObjects = Mapping[str, Sequence[Manifest]]
 """The objects of a region's neighbors, by `Region.path`."""
 
-_REPEATED_RULES: Final = frozenset([RULE, RULE_MISSING, *(rule.id for rule in registry.RULES)])
+_REPEATED_RULES: Final = frozenset(
+    [RULE, RULE_MISSING, RULE_NOT_EVALUATED, *(rule.id for rule in registry.RULES)]
+)
 """The rules that run again with the objects of the neighbors."""
 
 

@@ -20,3 +20,9 @@ def agent_settings(content: str) -> object:
         return load_value(_PEERS.sub("", content))
     except YamlError:
         return None
+
+
+def why_unreadable(content: str) -> str:
+    """Return why `agent_settings` has none of the settings in `content`, or an empty string."""
+    is_readable = not content or isinstance(agent_settings(content), dict)
+    return "" if is_readable else "the file is not a valid YAML mapping"

@@ -520,6 +520,14 @@ def test_changed_kind_without_a_schema_gets_a_note(repository, crds, expected):
     assert [note.rpartition(" ")[2] for note in report["notes"] if "no CRD" in note] == expected
 
 
+def test_value_whose_pattern_cannot_be_compiled_is_not_evaluated(repository):
+    size = {"type": "string", "pattern": "^[[:digit:]]+$"}
+    schema = {"type": "object", "properties": {"spec": {"type": "object", "properties": {"size": size}}}}
+    unchanged = [web(), widgets(schema={"openAPIV3Schema": schema})]
+    report = compare(repository, unchanged, [*unchanged, {**WIDGET, "spec": {"size": "large"}}])
+    assert risks(report, [*RULES, "not-evaluated"]) == {"warning not-evaluated Widget"}
+
+
 def test_invalid_field_is_reported_with_its_own_fix(repository):
     invalid = web()
     invalid["spec"]["minReadySeconds"] = -1

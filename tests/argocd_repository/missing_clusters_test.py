@@ -74,3 +74,15 @@ def test_directory_that_no_cluster_can_read_is_not_deployed(repository):
     before = {"apps/hub.yaml": BEFORE["apps/hub.yaml"], **shops(HUBS, "out/sites/{{.name}}")}
     before |= dict.fromkeys(expected, volume())
     assert states(repository.diff(before, dict.fromkeys(expected, volume("Prune=false")))) == expected
+
+
+def encrypted_secret(**labels):
+    secret = cluster_secret("east", **labels)
+    return {"apps/east.yaml": {**secret, "stringData": {"name": "ENC[AES256_GCM,data:a]"}}}
+
+
+def test_unreadable_cluster_secret_is_a_further_cluster_of_the_sets_that_select_it(repository):
+    before = {**BEFORE, **encrypted_secret(role="hub"), **shops(HUBS)}
+    assert not_evaluated(repository.diff(before, shops(HUBS, "out/lite"))) == {("apps/all.yaml", "all")}
+    assert not_evaluated(repository.diff({}, encrypted_secret(role="shop"))) == {("apps/east.yaml", "all")}
+    assert not not_evaluated(repository.diff({}, shops(HUBS)))

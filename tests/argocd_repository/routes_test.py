@@ -58,6 +58,17 @@ def virtual_service(host):
     return manifest("VirtualService.networking.istio.io", "web", {"spec": spec})
 
 
+def listener_set(host="*.example.com"):
+    listener = {"name": "com", "port": 80, "protocol": "HTTP", "hostname": host}
+    spec = {"parentRef": {"name": "main", "namespace": "edge"}, "listeners": [listener]}
+    return manifest(f"ListenerSet.{GROUP}", "team", {"spec": spec})
+
+
+def gateway_for_sets(namespaces="All"):
+    spec = {**gateway()["spec"], "allowedListeners": {"namespaces": {"from": namespaces}}}
+    return {**gateway(), "spec": spec}
+
+
 def grant(kind):
     spec = {"from": [{"group": GROUP, "kind": kind, "namespace": "shop"}], "to": [{"kind": "Service"}]}
     return manifest(f"ReferenceGrant.{GROUP}", "shop", {"spec": spec}, "data")
@@ -88,6 +99,12 @@ def compare(repository, unchanged, before, after):
 CLASS = manifest("IngressClass.networking.k8s.io", "nginx", "spec: {controller: example.com/a}", namespace="")
 CHILD = proxy("child", host="")
 TO_DATA = route(backend={"namespace": "data"})
+TO_SET = route()
+TO_SET["spec"]["parentRefs"] = [{"kind": "ListenerSet", "name": "team"}]
+ROOT = manifest(
+    "VirtualService.networking.istio.io", "root", "spec: {hosts: [web], http: [delegate: {name: web}]}"
+)
+DELEGATE = {**virtual_service(""), "spec": {"http": [{"route": [{"destination": {"host": "web"}}]}]}}
 BOTH_HOSTS = "shop.example.com", "shop.example.org"
 CASES = {
     "other-listener": ([gateway()], [route()], [route(sectionName="org")], "danger HTTPRoute"),
@@ -123,6 +140,24 @@ CASES = {
     "gateway-removed": ([route()], [gateway()], [], "danger Gateway"),
     "gateway-outside-git": ([], [], [route()], None),
     "gateway-in-other-namespace": ([gateway()], [], [route(namespace="shop")], "warning HTTPRoute"),
+    "route-to-listener-set": ([gateway_for_sets(), listener_set()], [], [TO_SET], None),
+    "listener-set-changes-host": (
+        [gateway_for_sets(), TO_SET],
+        [listener_set()],
+        [listener_set("a.b")],
+        "danger ListenerSet",
+    ),
+    "listener-set-removed": ([gateway_for_sets(), TO_SET], [listener_set()], [], "danger ListenerSet"),
+    "listener-sets-refused": ([listener_set()], [gateway_for_sets()], [gateway()], "danger Gateway"),
+    "listener-sets-of-own-namespace": (
+        [listener_set()],
+        [gateway_for_sets()],
+        [gateway_for_sets("Same")],
+        "danger Gateway",
+    ),
+    "gateway-of-listener-set-removed": ([listener_set()], [gateway_for_sets()], [], "danger Gateway"),
+    "delegate-removed": ([ROOT], [DELEGATE], [], "danger VirtualService"),
+    "delegate-added": ([], [], [ROOT, DELEGATE], None),
     "mesh-route": ([gateway()], [], [route(group="", name="web")], None),
     "grant-for-other-kind": (
         [gateway(), REMOTE_SERVICE, TO_DATA],

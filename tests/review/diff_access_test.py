@@ -81,7 +81,20 @@ WEAKENING = {
     "more registries": Edit(
         f"{WIDER} ValidatingAdmissionPolicy", POLICY, POLICY.replace("/team", ""), PINNED
     ),
-    "computed registries": Edit(f"{WIDER} ValidatingAdmissionPolicy", POLICY, COMPUTED_REGISTRIES, PINNED),
+    "computed registries": Edit(
+        "warning not-evaluated ValidatingAdmissionPolicy", POLICY, COMPUTED_REGISTRIES, PINNED
+    ),
+    "signOn that is not JSON": Edit(
+        "danger not-evaluated Deployment",
+        new=SSO_PATCH.replace("$patch: delete", "value: '{proxy'"),
+        unchanged=SSO,
+    ),
+    "signOn that was in a Secret": Edit(
+        "warning not-evaluated Deployment",
+        old=SSO_PATCH.replace(
+            "$patch: delete", "valueFrom: {secretKeyRef: {name: a, key: b, optional: true}}"
+        ),
+    ),
     "kubeApiCIDRs removed": Edit(f"{OFF} NovaCronRegion", KUBE_API),
     "wider kubeApiCIDRs": Edit(f"{WIDER} NovaCronRegion", KUBE_API, KUBE_API.replace("/16", "/8")),
     "apiCIDRs in halves": Edit(f"{OFF} NovaCronRegion", new="network: {apiCIDRs: [0.0.0.0/1, 128.0.0.0/1]}"),

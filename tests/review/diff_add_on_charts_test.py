@@ -63,6 +63,14 @@ kind: ServiceAccount
 metadata: {name: controller}
 {{- end }}
 """
+EARLIER_ACCOUNT = """\
+{{- if .Values.repeated }}
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: controller, labels: {version: earlier}}
+---
+{{- end }}
+"""
 
 
 def add_on_chart(version, service_type, crd=""):
@@ -71,7 +79,7 @@ def add_on_chart(version, service_type, crd=""):
         "cert-manager/values.yaml": f"type: {service_type}",
         "cert-manager/templates/values.yaml": SERVICE,
         "cert-manager/templates/crd.yaml": crd,
-        "cert-manager/templates/controller.yaml": CONTROLLER,
+        "cert-manager/templates/controller.yaml": EARLIER_ACCOUNT + CONTROLLER,
     }
 
 
@@ -188,3 +196,14 @@ def test_a_custom_manifest_can_replace_an_object_of_the_chart(fleet):
     fleet.change(FLEET, "existing:\n", "existing:\n    Namespace cert-manager: Argo CD\n")
     fleet.set_objects(east=[account], west=[account])
     assert not risks(fleet.report("--fetch", code=0))
+
+
+def test_a_second_definition_in_a_chart_is_a_danger_even_if_the_last_one_is_unchanged(fleet):
+    fleet.change(FLEET, "version: 1.21.1", "version: 1.21.1, values: {cert-manager: {repeated: true}}")
+    fleet.set_objects()
+    assert "danger object-repeated ServiceAccount" in risks(fleet.report("--fetch", code=1))
+    fleet.commit()
+
+    fleet.change(FLEET, "repeated: true", "repeated: true, replicas: 2")
+    fleet.set_objects()
+    assert "danger object-repeated ServiceAccount" not in risks(fleet.report("--fetch", code=0))

@@ -10,7 +10,7 @@ from charts_py.contract.settings.dwcp import History
 from tests.docs.fleet_edits import ONE_REGION, edited
 from tests.in_process_cli import novacron_output
 from tests.repository import git
-from tests.review.small_fleet import SmallFleet
+from tests.review.small_fleet import SmallFleet, risks
 
 pytestmark = pytest.mark.slow
 
@@ -139,6 +139,15 @@ def test_history_that_is_not_shorter_is_no_danger(old, new, tmp_path):
     commit(tmp_path, *old)
     commit(tmp_path, *new)
     assert losses(tmp_path) == []
+
+
+def test_file_that_cannot_be_parsed_is_not_evaluated(tmp_path):
+    commit(tmp_path)
+    commit(tmp_path, patch("ConfigMap/novacron-dwcp-config", {"data": {"dwcp.yaml": "history: {keepDaily"}}))
+    fleet = SmallFleet(root=tmp_path)
+    assert "the agents' memory limits were not checked" in novacron_output(fleet, "synth", "--all-warnings")
+    report = json.loads(novacron_output(fleet, "diff", "HEAD^", "--json", "--synth-check", "success"))
+    assert "danger not-evaluated ConfigMap" in risks(report)
 
 
 def test_renamed_region_is_compared_with_the_store_in_its_cluster(tmp_path):

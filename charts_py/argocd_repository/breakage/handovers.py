@@ -4,19 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Sequence, Set
 
-from charts_py.application_sets.placeholders import has_placeholder
 from charts_py.argocd_repository.step3_applications.applications import DiscoveredApplication
-from charts_py.argocd_repository.step4_sources.targets import Target
 from charts_py.argocd_repository.step5_objects.cluster_roots import roots_by_name
-from charts_py.argocd_repository.step5_objects.placement import OFTEN_REPEATED, PlacedManifest
+from charts_py.argocd_repository.step5_objects.placement import PlacedManifest
 from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.argocd.objects import sync_phases
 from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.grouping import group_by
 from charts_py.contract.region import Region
 from charts_py.contract.risks import RiskRule
-from charts_py.renderers.random_marks import RANDOM
 from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.breakage.server_side import server_side_risks
+from charts_py.review.repeated_objects import (
+    OFTEN_REPEATED,
+    distinct_versions,
+    further_version_risks,
+    has_unknown_name,
+)
 
 
 def handover_refusals(old: PlacedManifest | None, new: PlacedManifest | None) -> list[Finding]:
@@ -39,37 +43,16 @@ def sharing_risks(
     old: Sequence[PlacedManifest], new: Sequence[PlacedManifest], old_groups: Set[frozenset[Hashable]]
 ) -> list[Finding]:
     """Report an object that gains a further owner or version, given all its definitions in each revision."""
-    if len(new) < 2:
+    if len(new) < 2 or has_unknown_name(new[0]):
         return []
-    name = str(new[0].key)
-    if "generateName" in new[0].manifest["metadata"] or RANDOM in name or has_placeholder(name):
-        return []  # The real names can differ.
-    return [*_further_owner(old, new, old_groups), *_further_version(old, new)]
-
-
-def _further_version(old: Sequence[PlacedManifest], new: Sequence[PlacedManifest]) -> list[Finding]:
-    """Argo CD's `NormalizeTargetObjects` keeps the last definition, and the sync succeeds with a warning."""
-    versions = _versions_in_one_source(new)
-    if len(versions) <= max(1, len(_versions_in_one_source(old))):
-        return []
-    files = " and ".join(sorted({placed.path for placed in versions}))
-    consequence = (
-        f"its source has {len(versions)} different definitions of it, in {files}, and Argo CD applies only "
-        "the last"
-    )
-    severity = Severity.WARNING if new[0].identity.kind in OFTEN_REPEATED else Severity.DANGER
-    return [Finding(RiskRule.OBJECT_REPEATED, consequence, "rename or remove the others", severity=severity)]
+    versions = further_version_risks(_versions_in_one_source(old), _versions_in_one_source(new))
+    return [*_further_owner(old, new, old_groups), *versions]
 
 
 def _versions_in_one_source(definitions: Sequence[PlacedManifest]) -> list[PlacedManifest]:
     """Return the differing definitions of the source that has the most."""
-    by_source: dict[Target, list[PlacedManifest]] = {}
-    for placed in definitions:
-        if placed.target is not None and sync_phases(placed.manifest):
-            versions = by_source.setdefault(placed.target, [])
-            if all(each.manifest != placed.manifest for each in versions):
-                versions.append(placed)
-    return max(by_source.values(), key=len, default=[])
+    by_source = group_by((each for each in definitions if each.target is not None), lambda each: each.target)
+    return max(map(distinct_versions, by_source.values()), key=len, default=[])
 
 
 def _further_owner(

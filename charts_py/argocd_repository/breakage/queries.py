@@ -9,7 +9,7 @@ from typing import Final
 
 from charts_py.contract.accessors import entries, string_map, text, texts
 from charts_py.contract.kinds import is_built_in
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.workload_kinds import AUTOSCALER_KINDS
 from charts_py.review.breakage.findings import named_references
 from charts_py.review.breakage.triggers import can_change_references
@@ -17,7 +17,7 @@ from charts_py.review.model import APPLICATIONS, CRD, PROJECT, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.rules.connections import can_affect_connections
 from charts_py.validation.checks.pods import pod_template
-from charts_py.validation.checks.route_backends import GATEWAY_GROUP, HTTP_PROXY
+from charts_py.validation.checks.route_backends import GATEWAY_GROUP, HTTP_PROXY, ISTIO_GATEWAY
 from charts_py.validation.checks.rules.workloads import REQUIRED_AFFINITY
 from charts_py.validation.checks.secret_producers import secret_producers
 
@@ -26,7 +26,8 @@ _CLUSTER_WIDE_POLICIES: Final = (
     "GlobalNetworkPolicy",
     "AdminNetworkPolicy",
 )
-_SHARED_KINDS: Final = ("Service", "Gateway", "ServiceAccount", "Certificate")
+_LISTENER_KINDS: Final = ("Gateway", "ListenerSet", "XListenerSet")
+_SHARED_KINDS: Final = ("Service", "ServiceAccount", "Certificate", "VirtualService", *_LISTENER_KINDS)
 """Objects of other namespaces can refer to these kinds."""
 _SECOND_HOST_LABEL: Final = re.compile(
     r"(?<![\w.-])[\w-]+\.([a-z0-9-]+)(?![\w-]|\.(?!svc))|\.([a-z0-9-]+)\.svc"
@@ -123,8 +124,8 @@ def _providers(review: ObjectReview) -> Iterator[SourceQuery]:
     references = named_references(review.new)
     for target in sorted(references):
         # Many sources name a Gateway's namespace, but few have its listeners.
-        if target.kind == "Gateway":
-            word = "listeners" if target.group == GATEWAY_GROUP else "servers"
+        if target.kind in _LISTENER_KINDS:
+            word = "servers" if qualified_kind(target) == ISTIO_GATEWAY else "listeners"
             yield SourceQuery(namespace=target.namespace, words=(word,))
     if review.is_a(HTTP_PROXY):
         yield SourceQuery(words=("includes", review.object.name))

@@ -25,6 +25,8 @@ class ExpandedDefinitions:
     """The clusters and Applications that the definitions of a revision create."""
 
     clusters: list[Cluster] = field(default_factory=list)
+    unreadable_clusters: list[Definition] = field(default_factory=list)
+    """The cluster Secrets whose name or address is encrypted or missing."""
     applications: list[DiscoveredApplication] = field(default_factory=list)
     sets: dict[Definition, Expansion] = field(default_factory=dict)
     unreadable_sets: dict[Definition, UnsupportedApplicationSetError] = field(default_factory=dict)
@@ -76,6 +78,8 @@ def expand_definitions(
                 _add_set(result, definition, _GeneratorRepository(contents, repository))
             except UnsupportedApplicationSetError as error:
                 result.unreadable_sets[definition] = error
+        elif is_cluster_secret(definition.manifest) and cluster_of_secret(definition.manifest) is None:
+            result.unreadable_clusters.append(definition)
     return result
 
 

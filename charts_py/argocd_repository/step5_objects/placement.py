@@ -32,11 +32,10 @@ from charts_py.contract.argocd.application import IN_CLUSTER, ArgoApplication
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
 from charts_py.review.pairing import ClusterObject
+from charts_py.review.repeated_objects import OFTEN_REPEATED
 from charts_py.validation.checks.argocd_view import ARGO_GROUP
 
 _UNNAMED_CLUSTER: Final = "unnamed"
-OFTEN_REPEATED: Final = ("CustomResourceDefinition", "Namespace")
-"""Several apps of one cluster often define the same object of these kinds."""
 _CLUSTER_SCOPED_NAME: Final = re.compile(r"^Cluster[A-Z]|Clusterwide|Class$|^PodSecurityPolicy$")
 """The convention for cluster-scoped kinds. It applies to an object without a namespace and without a CRD."""
 

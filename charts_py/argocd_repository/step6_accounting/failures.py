@@ -26,6 +26,7 @@ from charts_py.argocd_repository.step6_accounting import suggestions
 from charts_py.argocd_repository.step6_accounting.file_states import EvaluationGap
 from charts_py.argocd_repository.step6_accounting.missing_clusters import (
     cluster_conditions,
+    may_select,
     sets_with_missing_clusters,
 )
 from charts_py.contract.accessors import text
@@ -71,6 +72,8 @@ def find_failures(
         yield from _applications_with_unknown_fields(selection, revision, other)
         yield from _changed_unreadable_sets(selection, revision, other)
         yield from _changed_unknown_parts_of_sets(selection, revision, other)
+        if not knows_clusters or before.expanded.clusters == after.expanded.clusters:
+            yield from _changed_unreadable_clusters(selection, revision, other)
         if not knows_clusters:
             yield from _changed_sets_of_unknown_clusters(selection, revision, other)
 
@@ -343,6 +346,21 @@ def _changed_sets_of_unknown_clusters(
         changes_conditions = counterparts and cluster_conditions(definition) not in other_conditions
         if (definition in incomplete or changes_conditions) and _concerns_directory(revision, definition):
             yield Failure(_files_of_definition(selection, definition), cluster_obstacle(definition))
+
+
+def _changed_unreadable_clusters(
+    selection: Selection, revision: RepositoryRevision, other: RepositoryRevision
+) -> Iterator[Failure]:
+    """Yield the unreadable cluster Secrets that are added, removed, or get other labels or annotations."""
+    unchanged = [each.manifest["metadata"] for each in other.expanded.unreadable_clusters]
+    for secret in revision.expanded.unreadable_clusters:
+        if secret.manifest["metadata"] in unchanged:
+            continue
+        for definition in revision.expanded.sets:
+            if may_select(definition, secret) and _concerns_directory(revision, definition):
+                reason = f"the name or address of the cluster in {secret.identity} cannot be read"
+                obstacle = replace(cluster_obstacle(definition), reason=reason)
+                yield Failure(_files_of_definition(selection, secret), obstacle)
 
 
 def _counterparts(definition: Definition, other: RepositoryRevision) -> list[Definition]:

@@ -14,7 +14,8 @@ from charts_py.argocd_repository.step3_applications.applications import Definiti
 from charts_py.argocd_repository.step3_applications.expansion import cluster_generators
 from charts_py.argocd_repository.step3_applications.path_patterns import PathPatterns, paths_of
 from charts_py.argocd_repository.step4_sources.targets import inputs_of
-from charts_py.contract.accessors import mapping, mappings, walk_mappings
+from charts_py.contract import selectors
+from charts_py.contract.accessors import mapping, mappings, string_map, walk_mappings
 
 _PARAMETER: Final = r"[^{}]*\b(name|nameNormalized|server|metadata|values)\b"
 _CLUSTER_EXPRESSION: Final = re.compile(r"\{\{" + _PARAMETER)
@@ -24,7 +25,8 @@ _CLUSTER_CONDITION: Final = re.compile(r"\{\{[^{}]*\b(if|with|range|ternary)\b" 
 def sets_with_missing_clusters(revision: RepositoryRevision) -> dict[Definition, PathPatterns]:
     """Return the ApplicationSets that show signs of further clusters, with the paths that those can read.
 
-    A sign is a selection that matches nothing, or a path for one cluster that no known Application uses.
+    A sign is a selection that matches nothing or an unreadable cluster Secret, or a path for one cluster that
+    no known Application uses.
     """
     definitions = list(filter(cluster_generators, revision.expanded.sets))
     if not definitions:
@@ -35,11 +37,23 @@ def sets_with_missing_clusters(revision: RepositoryRevision) -> dict[Definition,
     for definition in definitions:
         paths = set(paths_of(definition.manifest, revision.has_url))
         per_cluster = set(filter(_CLUSTER_EXPRESSION.search, paths))
-        if revision.expanded.sets[definition].has_unmatched_selection:
+        has_unreadable = any(may_select(definition, each) for each in revision.expanded.unreadable_clusters)
+        if has_unreadable or revision.expanded.sets[definition].has_unmatched_selection:
             result[definition] = PathPatterns(paths)
         elif of_other_clusters := set(filter(PathPatterns(per_cluster).names, unused_paths)):
             result[definition] = PathPatterns((paths - per_cluster) | of_other_clusters)
     return result
+
+
+def may_select(definition: Definition, secret: Definition) -> bool:
+    """Return whether a cluster generator of an ApplicationSet can select the cluster of a Secret."""
+    labels = string_map(secret.manifest, "metadata", "labels")
+    for generator in cluster_generators(definition):
+        selector = mapping(generator, "selector")
+        # In a matrix, another generator can fill in the selector.
+        if "{{" in str(selector) or selectors.matches(selector, labels):
+            return True
+    return False
 
 
 def cluster_conditions(definition: Definition) -> list[object]:

@@ -26,7 +26,7 @@ from charts_py.validation.checks.refusals import (
 )
 from charts_py.validation.checks.rules.rbac import role_subject_missing
 from charts_py.validation.checks.rules.workloads import REQUIRED_AFFINITY, affinity_selects_nothing
-from charts_py.validation.schemas.check import RULE, RULE_MISSING
+from charts_py.validation.schemas.check import RULE, RULE_MISSING, RULE_NOT_EVALUATED
 
 _CONFLICTS: Final = ("quota-too-small", "secret-made-twice", "scale-target-shared", "pdb-overlap")
 _KEY_RULES: Final = ("config-map-key-missing", "secret-key-missing")
@@ -127,6 +127,11 @@ class _Rater:
             return None
         if finding.rule == affinity_selects_nothing.id and REQUIRED_AFFINITY not in fault.place.field:
             return None
+
+        if finding.rule == RULE_NOT_EVALUATED:
+            # Only a warning, like a kind without a schema: the API server applies the pattern in any case.
+            risk = finding_risk(RiskRule.NOT_EVALUATED, finding, culprit.object)
+            return replace(risk, severity=Severity.WARNING)
 
         if finding.rule in _CONFLICTS:
             risk = finding_risk(RiskRule.FINDING_INTRODUCED, finding, culprit.object)

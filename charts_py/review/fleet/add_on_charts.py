@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -12,6 +12,7 @@ from charts_py.contract.accessors import identify, text
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.finding import Finding
+from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
@@ -29,8 +30,9 @@ from charts_py.renderers.source import Request
 from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.fleet.chart_changes import ChartChange, chart_changes, chart_of, region_of
 from charts_py.review.model import NotEvaluated, Report, Verdict
-from charts_py.review.pairing import ClusterObject, pair_objects
+from charts_py.review.pairing import ClusterObject, Pair, pair_objects
 from charts_py.review.region_objects import RegionObjects, SyncedApplication
+from charts_py.review.repeated_objects import distinct_versions, further_version_risks
 from charts_py.review.review import is_reported, judge_objects
 from charts_py.review.rules.applications import broken_source_risk, repaired_source_risk
 from charts_py.review.sync import ChangedObject, Fate, review_pairs
@@ -44,6 +46,8 @@ _FETCH_ADVICE: Final = "To include them, run novacron diff --fetch."
 class _RenderedChart(NamedTuple):
     objects: dict[ObjectId, Manifest]
     rendering: Rendering
+    definitions: Sequence[Manifest] = ()
+    """Unlike `objects`, this also has the definitions that a later one replaces."""
 
 
 def review_charts(
@@ -97,6 +101,8 @@ class _ChartReviewer:
         """By region and name."""
         self._kubernetes: dict[str, str] = {}
         self._risks: list[Finding] = []
+        self._repeated: dict[Hashable, tuple[ClusterObject, list[Finding]]] = {}
+        """Each object that gains a definition, with that risk, by its key."""
         self._unused_by_application: dict[ObjectId, UnusedInputs] = {}
         self._not_evaluated: list[NotEvaluated] = []
         self._unavailable_by_advice: dict[str, set[str]] = {}
@@ -117,18 +123,26 @@ class _ChartReviewer:
         self._applications.setdefault(cluster, {})[application.name] = synced
         self._kubernetes[cluster] = kubernetes
 
+        sides = []
         for objects, chart, definition in ((self._old, old, change.old), (self._new, new, change.new)):
-            for manifest in chart.objects.values():
-                placed = ClusterObject(
-                    cluster=cluster,
-                    manifest=manifest,
-                    path=change.file,
-                    application=ArgoApplication(manifest=definition or {}),
-                    owner=application.name,
-                    random_fields=chart.rendering.random_fields,
-                    built_in=not old.objects,  # The fleet file asks for everything in a new add-on.
-                )
-                objects.append(placed)
+            place = partial(
+                ClusterObject,
+                cluster=cluster,
+                path=change.file,
+                application=ArgoApplication(manifest=definition or {}),
+                owner=application.name,
+                random_fields=chart.rendering.random_fields,
+                built_in=not old.objects,  # The fleet file asks for everything in a new add-on.
+            )
+            by_key = group_by((place(manifest=each) for each in chart.definitions), lambda each: each.key)
+            objects += [definitions[-1] for definitions in by_key.values()]
+            sides.append(by_key)
+
+        before, after = sides
+        for key, definitions in after.items():
+            versions = distinct_versions(before.get(key, ())), distinct_versions(definitions)
+            if risks := further_version_risks(*versions):
+                self._repeated[key] = definitions[-1], risks
 
     def report(self) -> Report:
         verdicts = []
@@ -193,7 +207,7 @@ class _ChartReviewer:
     def _changed_objects(self) -> Iterator[ChangedObject[ClusterObject]]:
         causes = {verdict.object: verdict.causes for verdict in reversed(self._verdicts)}
         regions = {cluster: self._region_objects(cluster) for cluster in self._applications}
-        for changed in filter(is_reported, review_pairs(pair_objects(self._old, self._new), self._fate_of)):
+        for changed in filter(is_reported, self._reviews()):
             latest = changed.pair.latest
             application = self._applications[latest.cluster][latest.owner].definition
             yield replace(
@@ -203,6 +217,15 @@ class _ChartReviewer:
                 causes=causes.get(ObjectId.of(application.manifest), ()),
                 disproved=RiskRule.SECRET_IN_GIT,  # The chart creates its Secrets, so they are not in Git.
             )
+
+    def _reviews(self) -> Iterator[ChangedObject[ClusterObject]]:
+        pairs = list(pair_objects(self._old, self._new))
+        # The last definition can stay the same, while the chart gains another one.
+        paired = {pair.latest.key for pair in pairs}
+        pairs += [Pair(last, last) for key, (last, _) in self._repeated.items() if key not in paired]
+        for changed in review_pairs(pairs, self._fate_of):
+            repeated = self._repeated.get(changed.pair.latest.key)
+            yield changed.with_facts(*repeated[1]) if repeated else changed
 
     def _fate_of(self, old: ClusterObject, new: ClusterObject | None) -> Fate:
         return Fate(application=self._applications[old.cluster][old.owner].definition)
@@ -254,5 +277,5 @@ def _render(repository: Repository, application: Manifest | None, kubernetes: st
         for each in manifests
         if identify(each)
     ]
-    objects = {ObjectId.of(manifest): manifest for manifest in placed if not argo.is_skipped(manifest)}
-    return _RenderedChart(objects, rendering)
+    definitions = [manifest for manifest in placed if not argo.is_skipped(manifest)]
+    return _RenderedChart({ObjectId.of(each): each for each in definitions}, rendering, definitions)

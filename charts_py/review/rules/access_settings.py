@@ -7,7 +7,7 @@ the controls that are whole objects, such as the policies of the mesh.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract import labels, names
@@ -24,6 +24,7 @@ from charts_py.review.entry_points import added_ranges, covers_every_address
 from charts_py.review.model import REGION, ObjectReview
 from charts_py.review.pod_index import PodIndex, deleted_pods, remaining_pods
 from charts_py.review.rule_registry import on_apply
+from charts_py.review.rules.applications import unreadable_risks
 
 _NETWORK_LISTS: Final = {
     "apiCIDRs": "connections to the API from",
@@ -31,6 +32,12 @@ _NETWORK_LISTS: Final = {
     "kubeApiCIDRs": "egress on the Kubernetes API's ports to",
 }
 """What each list under `network` allows. `exposure.py` covers the lists of the DWCP gateway."""
+
+_ACCESS_VARIABLES: Final = (
+    (names.API, commands.SIGN_ON_VARIABLE),
+    (names.CONSENSUS, commands.KEY_PERMISSIONS_VARIABLE),
+    (names.CONSENSUS, commands.PLAIN_KEYS_VARIABLE),
+)
 
 _REFUSES_UNLISTED_PROXIES_SINCE: Final = "4.0.0"
 
@@ -75,6 +82,28 @@ def sign_on_patched(review: ObjectReview, cluster: ClusterChange) -> Iterator[Fi
     for risk in _sign_on_risks(old, new, review.new):
         if not any(risk in region_access_weakened(region, cluster) for region in cluster.changed(REGION)):
             yield risk
+
+
+@on_apply
+def access_variable_unreadable(review: ObjectReview) -> Iterator[Finding]:
+    """Report a patched variable that the other rules of this module take for empty."""
+    for workload, name in _ACCESS_VARIABLES:
+        if not _updates_workload(review, workload):
+            continue
+        old, new = _variable_entry(review.old, name), _variable_entry(review.new, name)
+        if old != new:
+            yield from unreadable_risks(name, before=_obstacle(old), after=_obstacle(new))
+
+
+def _obstacle(variable: Mapping[str, Any]) -> str:
+    """Return why the value of an access variable is unknown, or an empty string."""
+    if variable.get("valueFrom"):
+        return "it comes from valueFrom"
+    value = text(variable, "value")
+    is_json = variable.get("name") == commands.SIGN_ON_VARIABLE
+    if is_json and value and not isinstance(_parse_json(value), dict):
+        return "it is not a JSON object"
+    return ""
 
 
 def _sign_on_risks(old: Any, new: Any, manifest: Manifest | None) -> Iterator[Finding]:
@@ -257,7 +286,7 @@ def image_policy_widened(review: ObjectReview) -> Iterator[Finding]:
     old, new = _registries_expression(review.old), _registries_expression(review.new)
     if old != new and not isinstance(_parse_json(new), list):
         yield Finding(
-            RiskRule.ACCESS_CONTROL_WEAKENED,
+            RiskRule.NOT_EVALUATED,
             "the allowed registries were not evaluated, because their expression is not a plain list",
             "check that the expression allows only registries that you trust",
             severity=Severity.WARNING,
@@ -282,11 +311,16 @@ def _updates_workload(review: ObjectReview, name: str) -> bool:
 
 
 def _variable(workload: Manifest | None, name: str) -> str | None:
+    variable = _variable_entry(workload, name)
+    return text(variable, "value") if variable else None
+
+
+def _variable_entry(workload: Manifest | None, name: str) -> Mapping[str, Any]:
     for container in mappings(workload, "spec", "template", "spec", "containers"):
         for variable in mappings(container, "env"):
             if variable.get("name") == name:
-                return text(variable, "value")
-    return None
+                return variable
+    return {}
 
 
 def _parse_json(source: str | None) -> Any:

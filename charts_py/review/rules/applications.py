@@ -49,6 +49,16 @@ def repaired_source_risk(source: str) -> Finding:
     )
 
 
+def unreadable_risks(setting: str, *, before: str, after: str) -> Iterator[Finding]:
+    """Report a changed setting that a rule cannot read. `before` and `after` say why, or are empty."""
+    if after:
+        problem = f"the change to {setting} was not evaluated, because {after}"
+        yield Finding(RiskRule.NOT_EVALUATED, problem, "write it in the form that NovaCron generates")
+    elif before:
+        problem = f"the change to {setting} was not evaluated, because at the base commit {before}"
+        yield Finding(RiskRule.NOT_EVALUATED, problem, "check the new value", severity=Severity.WARNING)
+
+
 def delete_hook_risks(objects: Iterable[Manifest]) -> tuple[Finding, ...]:
     """Return the risks of deleting an Application whose sources contain these objects."""
     hooks = set()

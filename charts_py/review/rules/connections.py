@@ -21,7 +21,7 @@ from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.pod_references import references_to
 from charts_py.review.rule_registry import on_apply, on_prune
 from charts_py.validation.checks.pods import PodTemplate, pod_template
-from charts_py.validation.checks.route_backends import ISTIO_GATEWAY, ROUTE_KINDS
+from charts_py.validation.checks.route_backends import ISTIO_GATEWAY, LISTENER_SETS, ROUTE_KINDS
 
 _RELEVANT_FIELDS: Final = {
     NETWORK_POLICY: "spec",
@@ -30,6 +30,7 @@ _RELEVANT_FIELDS: Final = {
     "Namespace": "metadata.labels",
     ISTIO_GATEWAY: "spec.selector",
     **dict.fromkeys(BINDINGS, "subjects"),
+    **dict.fromkeys(LISTENER_SETS, "spec.parentRef"),
     **dict.fromkeys(ROUTE_KINDS, "spec"),
 }
 _POD_SETTINGS: Final = ("hostNetwork", "dnsPolicy", "automountServiceAccountToken")

@@ -243,6 +243,25 @@ def test_new_route_to_blocked_pods_is_a_warning_unless_it_replaces_a_blocked_one
     assert not blocked([policy("Ingress")], [INGRESS], [HTTP_ROUTE])
 
 
+def test_delegate_has_the_proxies_of_its_root():
+    delegate = {**VIRTUAL_SERVICE, "spec": {"http": VIRTUAL_SERVICE["spec"]["http"]}}
+    spec = "spec: {gateways: [main], http: [delegate: {name: cache, namespace: data}]}"
+    root = manifest("VirtualService.networking.istio.io", "root", spec, "edge")
+    unchanged = [EDGE, root, delegate, *ISTIO_GATEWAY]
+    assert blocked(unchanged, [], [policy("Ingress", from_namespace("other"))]) == LOST
+    assert not blocked(unchanged, [], [policy("Ingress", from_namespace("edge"))])
+
+
+def test_route_to_a_listener_set_has_the_proxies_of_its_gateway():
+    parents = [{"kind": "ListenerSet", "name": "cache"}]
+    routed = {**HTTP_ROUTE, "spec": {**HTTP_ROUTE["spec"], "parentRefs": parents}}
+    listeners = route("ListenerSet.gateway.networking.k8s.io", "{parentRef: {name: main, namespace: edge}}")
+    own_namespace = [policy("Ingress", "{from: [podSelector: {}]}")]
+    assert blocked([routed, listeners], [], own_namespace) == MAYBE_LOST
+    assert not blocked([routed, listeners], [], [policy("Ingress", from_namespace("edge"))])
+    assert blocked([routed], [], [policy("Ingress")]) == LOST
+
+
 def test_route_of_a_mesh_has_no_proxy():
     in_mesh = {**VIRTUAL_SERVICE, "spec": {**VIRTUAL_SERVICE["spec"], "gateways": ["mesh"]}}
     assert not blocked([in_mesh], [], [policy("Ingress")])

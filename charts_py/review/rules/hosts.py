@@ -13,13 +13,23 @@ from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import APPLICATION, ObjectReview
 from charts_py.review.rule_registry import on_apply
 from charts_py.review.rules.exposure import AUTHENTICATE_ADVICE, is_expected, is_private
-from charts_py.validation.checks.route_backends import HTTP_PROXY, INGRESS, ISTIO_GATEWAY, VIRTUAL_SERVICE
-
-_ROUTES: Final = tuple(
-    f"{protocol}Route.gateway.networking.k8s.io" for protocol in ("HTTP", "GRPC", "TLS", "TCP")
+from charts_py.validation.checks.route_backends import (
+    GATEWAY_ROUTES,
+    HTTP_PROXY,
+    INGRESS,
+    ISTIO_GATEWAY,
+    VIRTUAL_SERVICE,
 )
+
 _DNS_ENDPOINT: Final = "DNSEndpoint.externaldns.k8s.io"
-_KINDS_WITH_HOSTS: Final = (INGRESS, ISTIO_GATEWAY, VIRTUAL_SERVICE, HTTP_PROXY, *_ROUTES, _DNS_ENDPOINT)
+_KINDS_WITH_HOSTS: Final = (
+    INGRESS,
+    ISTIO_GATEWAY,
+    VIRTUAL_SERVICE,
+    HTTP_PROXY,
+    *GATEWAY_ROUTES,
+    _DNS_ENDPOINT,
+)
 _DNS_OWNER: Final = ("spec", "source", "helm", "valuesObject", "txtOwnerId")
 
 
@@ -100,7 +110,7 @@ def served_hosts(review: ObjectReview, manifest: Manifest | None) -> set[str]:
         names = string_set(manifest, "spec", "hosts")
     elif review.is_a(HTTP_PROXY):
         names = {text(manifest, "spec", "virtualhost", "fqdn")} - {""}
-    elif review.is_a(*_ROUTES):
+    elif review.is_a(*GATEWAY_ROUTES):
         # A route whose parent is a Service configures the mesh, and no gateway.
         if any(value_at(parent, "kind") != "Service" for parent in sequence(manifest, "spec", "parentRefs")):
             names = string_set(manifest, "spec", "hostnames") or {"*"}

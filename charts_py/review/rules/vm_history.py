@@ -24,7 +24,8 @@ from charts_py.contract.version_order import is_older, version_numbers
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import ObjectReview
 from charts_py.review.rule_registry import on_apply
-from charts_py.validation.agent_config import agent_settings
+from charts_py.review.rules.applications import unreadable_risks
+from charts_py.validation.agent_config import agent_settings, why_unreadable
 
 _STATEFUL_SET: Final = "StatefulSet.apps"
 _STORE: Final = ObjectId(group="apps", kind="StatefulSet", namespace=names.NAMESPACE, name=names.DWCP_STORE)
@@ -40,6 +41,7 @@ _WITH_REFLINKS: Final = frozenset({"xfs", "btrfs"})
 @dataclass(frozen=True, kw_only=True)
 class _Retention:
     config_map: ObjectId
+    content: str
     history: Mapping[str, Any]
     """Empty if the manifests do not show the file, so that a policy that goes out of sight counts as lost."""
     has_hosts: bool
@@ -56,8 +58,12 @@ def vm_history_shortened(review: ObjectReview, cluster: ClusterChange) -> Iterat
     if old is None or new is None:
         return
 
-    # Report the risk once, although the file and the pod can change together.
+    # Report each risk once, although the file and the pod can change together.
     is_same_file = old.config_map == new.config_map
+    if old.content != new.content and review.object == (new.config_map if is_same_file else _STORE):
+        before, after = why_unreadable(old.content), why_unreadable(new.content)
+        yield from unreadable_risks("the replica store's history", before=before, after=after)
+
     cause = new.config_map if is_same_file and old.history != new.history else _STORE
     if review.object == cause and (losses := _losses(old, new)):
         is_default = number(new.history, _DAILY) is None and not new.has_reflinks
@@ -109,10 +115,12 @@ def _retention(of_kind: Callable[[str], Iterable[Manifest]]) -> _Retention | Non
     container = _named(mappings(pod, "containers"), names.DWCP_CONTAINER)
     name, key = _config_source(pod, container)
     config_map = ObjectId(group="", kind="ConfigMap", namespace=names.NAMESPACE, name=name)
-    config = agent_settings(text(_find(of_kind("ConfigMap"), config_map), "data", key))
+    content = text(_find(of_kind("ConfigMap"), config_map), "data", key)
+    config = agent_settings(content)
     tag = Image.parse(text(container, "image")).tag
     return _Retention(
         config_map=config_map,
+        content=content,
         history=mapping(config, "history"),
         has_hosts=bool(value_at(config, "hosts")),
         has_reflinks=_has_reflinks(store, of_kind("StorageClass.storage.k8s.io")),

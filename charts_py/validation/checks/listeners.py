@@ -29,7 +29,7 @@ class Attachment(NamedTuple):
 
 
 def attach(view: ClusterView, route: ObjectId, parent: Mapping[str, Any], gateway: ObjectId) -> Attachment:
-    """Evaluate one entry of a route's `parentRefs`. The view has the route and the Gateway."""
+    """Evaluate one entry of a route's `parentRefs`. The view has the route and its Gateway or ListenerSet."""
     name, port = text(parent, "sectionName"), number(parent, "port")
     hosts = texts(view.by_id[route], "spec", "hostnames")
     requirements: dict[str, Callable[[Listener], bool]] = {
@@ -73,10 +73,19 @@ def _allows_kind(listener: Listener, kind: str) -> bool:
     return kind in (listed or _KINDS_BY_PROTOCOL.get(text(listener, "protocol"), (kind,)))
 
 
+def accepts_listener_set(view: ClusterView, gateway: ObjectId, listener_set: ObjectId) -> bool:
+    allowed = mapping(view.by_id[gateway], "spec", "allowedListeners", "namespaces")
+    return text(allowed, "from") not in ("", "None") and _includes(view, allowed, gateway, listener_set)
+
+
 def _allows_namespace(view: ClusterView, listener: Listener, gateway: ObjectId, route: ObjectId) -> bool:
-    if not (gateway.namespace and route.namespace):
+    return _includes(view, mapping(listener, "allowedRoutes", "namespaces"), gateway, route)
+
+
+def _includes(view: ClusterView, allowed: Mapping[str, Any], parent: ObjectId, child: ObjectId) -> bool:
+    """Return whether the namespaces that `parent` allows include that of `child`."""
+    if not (parent.namespace and child.namespace):
         return True  # An object that no Application syncs can lack its namespace.
-    allowed = mapping(listener, "allowedRoutes", "namespaces")
     if text(allowed, "from") == "Selector":
-        return view.may_select_namespace(mapping(allowed, "selector"), route.namespace)
-    return text(allowed, "from") == "All" or gateway.namespace == route.namespace
+        return view.may_select_namespace(mapping(allowed, "selector"), child.namespace)
+    return text(allowed, "from") == "All" or parent.namespace == child.namespace

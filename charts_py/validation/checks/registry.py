@@ -50,7 +50,7 @@ from charts_py.validation.checks.rules import (
     uniqueness,
     workloads,
 )
-from charts_py.validation.schemas.check import RULE, RULE_MISSING
+from charts_py.validation.schemas.check import RULE, RULE_MISSING, RULE_NOT_EVALUATED
 
 
 def _rules_in(*modules: ModuleType) -> Iterator[Rule]:
@@ -142,6 +142,9 @@ _RULES_OF_OTHER_STEPS: Final = (
         RULE_MISSING,
         RuleSeverity.ERROR,
         "Every kind has a schema: from Kubernetes, from a CRD among the manifests, or in schemas/.",
+    ),
+    Rule(
+        RULE_NOT_EVALUATED, RuleSeverity.ADVICE, "NovaCron can compile each CRD pattern that a value needs."
     ),
     Rule(
         INVALID_SETTING,

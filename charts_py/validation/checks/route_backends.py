@@ -12,6 +12,7 @@ GATEWAY_GROUP: Final = "gateway.networking.k8s.io"
 GATEWAY_ROUTES: Final = tuple(
     f"{protocol}Route.{GATEWAY_GROUP}" for protocol in ("HTTP", "GRPC", "TCP", "TLS", "UDP")
 )
+LISTENER_SETS: Final = (f"ListenerSet.{GATEWAY_GROUP}", "XListenerSet.gateway.networking.x-k8s.io")
 HTTP_PROXY: Final = "HTTPProxy.projectcontour.io"
 INGRESS: Final = "Ingress.networking.k8s.io"
 ISTIO_GATEWAY: Final = "Gateway.networking.istio.io"
@@ -60,11 +61,20 @@ def _port(entry: Mapping[str, Any]) -> str | int | None:
 
 
 def parent_gateway(route: ObjectId, parent: Mapping[str, Any]) -> ObjectId | None:
-    """Return the Gateway of an entry in `parentRefs`, or None for another kind, such as a mesh's Service."""
-    if text(parent, "kind") not in ("", "Gateway") or parent.get("group", GATEWAY_GROUP) != GATEWAY_GROUP:
+    """Return the Gateway or ListenerSet of a parent reference, or None for a mesh's Service, for example."""
+    kind = f"{text(parent, 'kind') or 'Gateway'}.{parent.get('group', GATEWAY_GROUP)}"
+    if kind not in (f"Gateway.{GATEWAY_GROUP}", *LISTENER_SETS):
         return None
-    namespace = text(parent, "namespace") or route.namespace
-    return ObjectId(group=GATEWAY_GROUP, kind="Gateway", namespace=namespace, name=text(parent, "name"))
+    return object_id(kind, text(parent, "namespace") or route.namespace, text(parent, "name"))
+
+
+def delegates(route: ObjectId, manifest: Manifest) -> dict[str, ObjectId]:
+    """Return the VirtualServices to which a VirtualService delegates routes, by their fields."""
+    return {
+        field: object_id(VIRTUAL_SERVICE, text(entry, "namespace") or route.namespace, text(entry, "name"))
+        for field, entry in entries(manifest, "spec.http[].delegate")
+        if text(entry, "name")
+    }
 
 
 def istio_gateways(route: ObjectId, manifest: Manifest) -> dict[str, ObjectId]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import json
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
@@ -14,7 +14,7 @@ import jsonschema_rs
 from jsonschema_rs import ValidationErrorKind
 from msgspec.json import encode
 
-from charts_py.contract.accessors import mapping
+from charts_py.contract.accessors import mapping, mappings
 from charts_py.contract.finding import Defect, Finding
 from charts_py.contract.kinds import is_built_in, is_sops_ciphertext, is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
@@ -32,6 +32,7 @@ from charts_py.validation.schemas.structural import GroupVersionKind, Schema, Sc
 
 RULE: Final = "schema"
 RULE_MISSING: Final = "schema-missing"
+RULE_NOT_EVALUATED: Final = "schema-not-evaluated"
 RULE_FIELD: Final = "field-invalid"
 CRD_KIND: Final = "CustomResourceDefinition"
 
@@ -78,7 +79,8 @@ class SchemaCheck:
             key = text, id(validator)
             if key not in self._problems:
                 problems = validator.problems(_decrypted_shape(gvk, manifest))
-                self._problems[key] = problems or self._pod_template_problems(kubernetes, manifest)
+                problems = problems or self._pod_template_problems(kubernetes, manifest)
+                self._problems[key] = (*problems, *validator.unchecked_values(manifest))
             for finding in self._problems[key]:
                 if finding.defect is Defect.REPEATED_ENTRY:
                     finding = replace(finding, rule=RULE_FIELD, fix="rename or remove one of them")
@@ -195,6 +197,9 @@ _DURATION: Final = re.compile(
 
 _DRAFT: Final = "http://json-schema.org/draft-04/schema#"
 
+_DROPPED_PATTERN: Final = "x-novacron-dropped-pattern"
+"""Replaces a `pattern` that cannot be compiled. The validator ignores this keyword."""
+
 _TYPES: Final = ((bool, "boolean"), (str, "string"), (int, "integer"), (float, "number"), (list, "array"))
 
 
@@ -203,11 +208,13 @@ class Validator:
 
     def __init__(self, schema: Schema) -> None:
         self.schema = schema
+        self._converted: Schema = {}
         try:
             self._validator = _compile_schema(schema)
         except jsonschema_rs.ValidationError:
+            self._converted = _with_supported_patterns(schema)
             try:
-                self._validator = _compile_schema(_with_supported_patterns(schema))
+                self._validator = _compile_schema(self._converted)
             except jsonschema_rs.ValidationError as error:
                 location = "/".join(map(str, error.instance_path))
                 raise SchemaError(f"is not a valid JSON Schema at /{location}: {error.message}") from error
@@ -222,6 +229,35 @@ class Validator:
         redacted = Redactor().redact(manifest)
         problems = (_finding(error, redacted) for error in self._validator.iter_errors(manifest))
         return tuple(dict.fromkeys(problems))
+
+    def unchecked_values(self, manifest: Manifest) -> tuple[Finding, ...]:
+        """Return a finding, without its object, for each value whose pattern `problems` cannot apply."""
+        return tuple(dict.fromkeys(_unchecked_values(self._converted, manifest, ())))
+
+
+def _unchecked_values(schema: object, value: object, path: tuple[str | int, ...]) -> Iterator[Finding]:
+    """Walk the schema of a CRD, which has no references."""
+    if not isinstance(schema, dict):
+        return
+
+    if isinstance(value, str) and _DROPPED_PATTERN in schema:
+        yield Finding(
+            RULE_NOT_EVALUATED,
+            f"the value was not checked, because NovaCron cannot compile {schema[_DROPPED_PATTERN]!r}",
+            "make sure that the value matches this pattern of the CRD",
+            field=field_name(path),
+        )
+    elif isinstance(value, list):
+        for index, item in enumerate(value):
+            yield from _unchecked_values(schema.get("items"), item, (*path, index))
+    elif isinstance(value, dict):
+        for key, item in value.items():
+            inner = mapping(schema, "properties").get(key, schema.get("additionalProperties"))
+            yield from _unchecked_values(inner, item, (*path, str(key)))
+
+    branches = [branch for keyword in ("allOf", "anyOf", "oneOf") for branch in mappings(schema, keyword)]
+    for branch in (*branches, schema.get("not")):
+        yield from _unchecked_values(branch, value, path)
 
 
 def field_name(path: Sequence[str | int]) -> str:
@@ -260,7 +296,7 @@ def matches_regex(pattern: str, value: str) -> bool:
 def _with_supported_patterns(node: Any) -> Any:
     """Return `node` with its regexes converted to JSON Schema syntax.
 
-    A regex that cannot be converted is dropped. The API server still enforces it.
+    A regex that cannot be converted moves to `_DROPPED_PATTERN`. The API server still enforces it.
     """
     if isinstance(node, list):
         return [_with_supported_patterns(item) for item in node]
@@ -271,6 +307,7 @@ def _with_supported_patterns(node: Any) -> Any:
         converted["pattern"] = _FLAGS.sub(r"(?\1:\2)", pattern)
         if not jsonschema_rs.meta.is_valid({"$schema": _DRAFT, "pattern": converted["pattern"]}):
             del converted["pattern"]
+            converted[_DROPPED_PATTERN] = pattern
     return converted
 
 

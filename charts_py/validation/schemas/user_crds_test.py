@@ -44,6 +44,25 @@ def test_object_of_a_namespaced_kind_needs_a_namespace(tmp_path: Path) -> None:
     assert "missing field 'namespace'" in finding.message
 
 
+def test_value_whose_pattern_cannot_be_compiled_is_reported_as_not_evaluated(tmp_path: Path) -> None:
+    go_only = {"type": "string", "pattern": "^[[:alpha:]]+$"}
+    fields = {
+        "names": {"type": "array", "items": go_only},
+        "byKey": {"type": "object", "additionalProperties": {"anyOf": [go_only]}},
+        "unset": go_only,
+        "mode": {"type": "string", "pattern": "(?i)^fast$"},
+    }
+    (tmp_path / "crd.yaml").write_text(crd(fields).replace("Namespaced", "Cluster"))
+    findings = SchemaCheck(tmp_path).run(
+        "lab/a", "1.37", [widget(names=["1"], byKey={"a": "b"}, mode="slow")]
+    )
+    assert [(each.rule, each.field) for each in findings] == [
+        ("schema", "mode"),
+        ("schema-not-evaluated", "names[0]"),
+        ("schema-not-evaluated", "byKey.a"),
+    ]
+
+
 @pytest.mark.parametrize(
     ("text", "message"),
     [

@@ -12,7 +12,13 @@ from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId, object_id
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.listeners import host_matches, hosts_overlap
-from charts_py.validation.checks.route_backends import ISTIO_GATEWAY, MESH, VIRTUAL_SERVICE, istio_gateways
+from charts_py.validation.checks.route_backends import (
+    ISTIO_GATEWAY,
+    MESH,
+    VIRTUAL_SERVICE,
+    delegates,
+    istio_gateways,
+)
 from charts_py.validation.checks.rule import RuleSeverity, rule, suggest, violation
 from charts_py.validation.checks.rules.network import check_service_port, selector_advice
 
@@ -183,7 +189,10 @@ def _destinations(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
 
 @rule("virtual-service-destination-missing", RuleSeverity.REFERENCE)
 def virtual_service_destination_missing(view: ClusterView) -> Iterator[Finding]:
-    """Every destination of a VirtualService is a Service or ServiceEntry that exists."""
+    """Every Service, ServiceEntry or delegate to which a VirtualService routes exists."""
+    for owner, manifest in view.of_kinds(VIRTUAL_SERVICE):
+        for field, delegate in delegates(owner, manifest).items():
+            yield from view.check_reference(owner, field, VIRTUAL_SERVICE, delegate.namespace, delegate.name)
     for owner, field, destination in _destinations(view):
         host = text(destination, "host")
         if resolve_host(view, host, owner.namespace) is None:

@@ -37,6 +37,8 @@ def analysis_prometheus_missing(view: ClusterView) -> Iterator[Finding]:
         try:
             host = urlsplit(text(address)).hostname or ""
         except ValueError:
+            if "{{" not in text(address):  # Argo Rollouts fills in the arguments first.
+                yield violation(identity, field, "the address is not a valid URL", "correct the address")
             continue
         name, _, rest = host.partition(".")
         namespace, _, domain = rest.partition(".")

@@ -85,8 +85,10 @@ def test_missing_prometheus_service_of_analysis_is_reported():
     assert rollout_findings(without(region_objects("canary"), "Service", "prometheus")) == missing
 
 
-def test_prometheus_address_that_is_not_a_url_is_skipped():
+def test_prometheus_address_that_is_not_a_url_is_reported():
     objects = region_objects("canary")
     (analysis,) = (each for each in objects if each["kind"] == "AnalysisTemplate")
     analysis["spec"]["metrics"][0]["provider"]["prometheus"]["address"] = "http://[fd00::1:9090"
-    assert rollout_findings(objects) == []
+    analysis["spec"]["metrics"][1]["provider"]["prometheus"]["address"] = "http://[{{args.host}}]:9090"
+    field = "spec.metrics[0].provider.prometheus.address"
+    assert rollout_findings(objects) == [("analysis-prometheus-missing", field)]

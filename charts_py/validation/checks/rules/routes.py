@@ -6,17 +6,18 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
-from charts_py.contract.accessors import entries, mappings, text, texts
+from charts_py.contract.accessors import entries, mapping, mappings, text, texts
 from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId, object_id, qualified_kind
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.listeners import Listener, attach, serves
+from charts_py.validation.checks.listeners import Listener, accepts_listener_set, attach, serves
 from charts_py.validation.checks.route_backends import (
     GATEWAY_GROUP,
     GATEWAY_ROUTES,
     HTTP_PROXY,
     INGRESS,
+    LISTENER_SETS,
     TRAEFIK_ROUTES,
     backends,
     parent_gateway,
@@ -32,10 +33,13 @@ _INGRESS_CLASS: Final = "IngressClass.networking.k8s.io"
 def route_listener_missing(view: ClusterView) -> Iterator[Finding]:
     """Listeners accept every Gateway API route and serve its hosts.
 
-    The class of every Ingress exists, and every HTTPProxy has a virtual host or is included by another one.
+    Gateways accept every ListenerSet, the class of every Ingress exists, and every HTTPProxy has a virtual
+    host or is included by another one.
     """
     for route, manifest in view.of_kinds(" ".join(GATEWAY_ROUTES)):
         yield from _check_parents(view, route, manifest)
+    for listener_set, manifest in view.of_kinds(" ".join(LISTENER_SETS)):
+        yield from _check_listener_set(view, listener_set, manifest)
     for ingress, field, name in view.texts(INGRESS, "spec.ingressClassName"):
         if name:
             yield from _check_entry_point(view, ingress, field, object_id(_INGRESS_CLASS, "", name))
@@ -65,7 +69,7 @@ def _check_parents(view: ClusterView, route: ObjectId, manifest: Manifest) -> It
                 problem = f"no listener of {gateway} with the name {section} {unmet}"
             else:
                 problem = f"no listener of {gateway} {unmet}{suggest(section, names) if section else ''}"
-            fix = "correct the route or the Gateway's listeners"
+            fix = f"correct the route or the {gateway.kind}'s listeners"
             finding = violation(route, field, problem, fix, target=gateway, candidates=names, rejected=hosts)
             yield replace(finding, missing=section or "listener")
 
@@ -78,6 +82,27 @@ def _check_parents(view: ClusterView, route: ObjectId, manifest: Manifest) -> It
                 fix = "attach the route to a listener for that host"
                 field, target = f"spec.hostnames[{index}]", min(gateways)
                 yield violation(route, field, problem, fix, target=target, missing=host, candidates=served)
+
+
+def _check_listener_set(view: ClusterView, listener_set: ObjectId, manifest: Manifest) -> Iterator[Finding]:
+    field = "spec.parentRef"
+    gateway = parent_gateway(listener_set, mapping(manifest, "spec", "parentRef"))
+    if gateway is None:
+        return
+    if gateway not in view.by_id:
+        yield from _check_entry_point(view, listener_set, field, gateway)
+    elif not accepts_listener_set(view, gateway, listener_set):
+        problem = f"{gateway} accepts no ListenerSet from the namespace {listener_set.namespace}"
+        fix = "allow the namespace in the Gateway's spec.allowedListeners"
+        yield violation(
+            listener_set,
+            field,
+            problem,
+            fix,
+            target=gateway,
+            missing="allowedListeners",
+            candidates=[gateway],
+        )
 
 
 def _check_entry_point(view: ClusterView, route: ObjectId, field: str, target: ObjectId) -> Iterator[Finding]:

@@ -8,14 +8,16 @@ from typing import NamedTuple
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, number, text, walk
 from charts_py.contract.finding import Finding
+from charts_py.contract.manifest import ObjectId
 from charts_py.contract.processes.agent_memory import required_memory
 from charts_py.contract.processes.consensus_memory import MIN_MEMORY_BYTES, MIN_VOLUME_BYTES
 from charts_py.contract.schema.quantity import Quantity, parse_quantity
-from charts_py.validation.agent_config import agent_settings
+from charts_py.validation.agent_config import agent_settings, why_unreadable
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pods import PodTemplate
 from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 from charts_py.validation.checks.rules.consensus import is_consensus
+from charts_py.validation.schemas.check import field_name
 
 
 class _Size(NamedTuple):
@@ -47,6 +49,12 @@ def consensus_member_too_small(view: ClusterView) -> Iterator[Finding]:
 @rule("agent-memory-too-low", RuleSeverity.ADVICE)
 def agent_memory_too_low(view: ClusterView) -> Iterator[Finding]:
     """The memory limits of the node agents and the replica store cover their streams and their data."""
+    config_map = view.get("ConfigMap", names.NAMESPACE, names.DWCP_CONFIG)
+    if config_map and (reason := why_unreadable(text(config_map, "data", names.DWCP_CONFIG_FILE))):
+        problem = f"the agents' memory limits were not checked, because {reason}"
+        field = field_name(["data", names.DWCP_CONFIG_FILE])
+        yield violation(ObjectId.of(config_map), field, problem, "correct the file")
+
     for pod in view.pods:
         if pod.namespace != names.NAMESPACE or pod.owner.name not in (names.DWCP, names.DWCP_STORE):
             continue
