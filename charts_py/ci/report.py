@@ -25,7 +25,12 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, GENERATED
 from charts_py.inputs.git import run_git
 from charts_py.inputs.requirements import REQUIREMENTS
-from charts_py.review.report.github_comment import CHANGES_HEADING, HEADING, MAX_COMMENT
+from charts_py.review.report.github_comment import (
+    CHANGES_HEADING,
+    HEADING,
+    MAX_COMMENT,
+    NOT_EVALUATED_HEADING,
+)
 from charts_py.synth.streams import print_output
 
 
@@ -55,7 +60,7 @@ def report(job: Job, *, synth_check: str, manifests_job: str) -> bool:
             f"{links.deciding_report}."
         )
     has_chart = re.search(rb"(?m)^. *chart: ", _git_diff(job.base, GENERATED, ARGOCD))
-    if synth_check == "success" and (has_chart or re.search(r"(?m)^####.*Not evaluated", paragraphs[0])):
+    if synth_check == "success" and (has_chart or NOT_EVALUATED_HEADING in paragraphs[0].splitlines()):
         paragraphs.append(
             "**This report does not look inside Helm charts or kustomizations.** Read the one that does in "
             f"{links.deciding_report}."

@@ -118,7 +118,7 @@ def run(arguments: argparse.Namespace) -> int:
     if is_written:
         edit.write()
 
-    warnings = [f"{choice.target.region}: {choice.warning}" for choice in choices if choice.warning]
+    warnings = [f"{choice.target.region}: {choice.warning}" for choice in choices if choice.warnings]
     for warning in warnings:
         print_diagnostic(f"warning: {warning}")
     if arguments.json:
@@ -229,13 +229,15 @@ def _choose(arguments: argparse.Namespace, layer: Layer, selected: Sequence[Targ
 
 
 def _removal(target: Target, environment: Environment) -> Choice:
-    warning = ""
+    choice = Choice(target=target, commit=None)
     if target.override is None:
         if others := _existing_overrides(environment):
-            warning = f"this layer has no override here. The overrides are: {', '.join(others)}"
+            return choice.with_warning(
+                f"this layer has no override here. The overrides are: {', '.join(others)}"
+            )
     elif remaining := remaining_changes(target.git.root, "HEAD", target.git.directory, target.override):
-        warning = f"the region {remaining_clause(remaining)}; {REVERT_FIRST}"
-    return Choice(target=target, commit=None, warning=warning)
+        return choice.with_warning(f"the region {remaining_clause(remaining)}; {REVERT_FIRST}")
+    return choice
 
 
 def _existing_overrides(environment: Environment) -> list[str]:

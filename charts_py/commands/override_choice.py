@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from charts_py.contract import labels
+from charts_py.contract.finding import Finding, command_warning
 from charts_py.contract.program.user_error import UserError
 from charts_py.hub import releases
 from charts_py.hub.application import LiveApplication
@@ -25,7 +26,17 @@ class Choice:
     """Why `--previous` believes that the release worked."""
     skipped: Sequence[Candidate] = ()
     """The newer releases that did not work."""
-    warning: str = ""
+    warnings: tuple[Finding, ...] = ()
+
+    def with_warning(self, problem: str, fix: str = "") -> Choice:
+        return replace(self, warnings=(*self.warnings, command_warning(problem, fix)))
+
+    @property
+    def warning(self) -> str:
+        """The region's warnings in one line, for printing."""
+        return "; ".join(
+            each.message.removesuffix(".") if each.fix else each.problem for each in self.warnings
+        )
 
 
 class UndecidedError(UserError):
@@ -45,10 +56,11 @@ def choose_current(target: Target, application: LiveApplication) -> Choice:
     commit = releases.current_release(application)
     if not commit:
         raise UserError(f"{target.application} has not synced any commit yet")
-    warning = ""
+    choice = Choice(target=target, commit=commit)
     if commit != application.applied:
-        warning = f"the sync of {commit[:8]} has not finished, and continues. To undo it, use --previous"
-    return Choice(target=target, commit=commit, warning=warning)
+        problem = f"the sync of {commit[:8]} has not finished, and continues"
+        return choice.with_warning(problem, "to undo it, use --previous")
+    return choice
 
 
 def choose_previous(target: Target, application: LiveApplication, evidence: Evidence | None = None) -> Choice:
@@ -75,22 +87,23 @@ def choose_previous(target: Target, application: LiveApplication, evidence: Evid
             target.git.require_commit(sync.commit)
         raise UndecidedError(target, "its history has no earlier release that worked", decision.others)
 
-    warning = ""
-    if decision.chosen.commit == runs[-1].commit:
-        warning = (
-            f"no sync of {bad[:8]} has started, so the region keeps the release that it runs. If that "
-            "release is the bad one, pass an older commit with --commit"
-        )
-    elif decision.chosen.outcome == "lasted":
-        warning = "Argo CD no longer has the health of the chosen release, so check that it worked"
-    return Choice(
+    choice = Choice(
         target=target,
         commit=decision.chosen.commit,
         rolled_back_from=bad,
         reason=decision.chosen.reason,
         skipped=decision.others,
-        warning=warning,
     )
+    if decision.chosen.commit == runs[-1].commit:
+        return choice.with_warning(
+            f"no sync of {bad[:8]} has started, so the region keeps the release that it runs",
+            "if that release is the bad one, pass an older commit with --commit",
+        )
+    if decision.chosen.outcome == "lasted":
+        return choice.with_warning(
+            "Argo CD no longer has the health of the chosen release, so check that it worked"
+        )
+    return choice
 
 
 def _bad_release(
@@ -131,17 +144,15 @@ def _possible_rollback(target: Target, application: LiveApplication, evidence: E
 
 def _keep_override(target: Target, override: str, candidates: Sequence[Candidate]) -> Choice:
     git = target.git
-    warning = "the region keeps its override"
+    fix = ""
     for each in candidates:
         is_older = git.is_ancestor(each.commit, override) and not git.has_same_manifests(
             each.commit, override
         )
         if is_older and each.outcome != "failed":
-            warning += (
-                f". To go back further, to {git.last_change(each.commit)}, pass --commit {each.commit[:12]}"
-            )
+            fix = f"to go back further, to {git.last_change(each.commit)}, pass --commit {each.commit[:12]}"
             break
-    return Choice(target=target, commit=override, warning=warning)
+    return Choice(target=target, commit=override).with_warning("the region keeps its override", fix)
 
 
 def with_rollback_warning(choice: Choice, applications: Mapping[Target, LiveApplication]) -> Choice:
@@ -151,11 +162,10 @@ def with_rollback_warning(choice: Choice, applications: Mapping[Target, LiveAppl
     if choice.commit is None or not (rollback := rejection_of(choice.target, choice.commit, rollbacks)):
         return choice
 
-    warning = (
-        f"release {choice.target.git.last_change(choice.commit)} {rollback}, so it may be bad here too. To "
-        "leave it, use --previous, or pass an older commit with --commit"
+    return choice.with_warning(
+        f"release {choice.target.git.last_change(choice.commit)} {rollback}, so it may be bad here too",
+        "to leave it, use --previous, or pass an older commit with --commit",
     )
-    return _with_warning(choice, warning)
 
 
 def with_health_warning(choice: Choice, others: Mapping[Target, LiveApplication]) -> Choice:
@@ -167,13 +177,8 @@ def with_health_warning(choice: Choice, others: Mapping[Target, LiveApplication]
         current = releases.current_release(application)
         is_failing = application.health in ("Progressing", "Degraded") and target.git.has_layer(current)
         if is_failing and target.git.has_same_manifests(current, choice.commit):
-            choice = _with_warning(
-                choice,
-                f"{target.region} also runs this release, and is {application.health}. If the release is "
-                "bad there, override that region too",
+            choice = choice.with_warning(
+                f"{target.region} also runs this release, and is {application.health}",
+                "if the release is bad there, override that region too",
             )
     return choice
-
-
-def _with_warning(choice: Choice, warning: str) -> Choice:
-    return replace(choice, warning=f"{choice.warning}; {warning}" if choice.warning else warning)

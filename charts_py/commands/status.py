@@ -5,13 +5,16 @@ from __future__ import annotations
 import argparse
 import time
 from contextlib import closing
+from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
 
 from charts_py import contexts
 from charts_py.commands import exit_codes, hub_options
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.finding import Finding, command_warning
+from charts_py.contract.manifest import Manifest, ObjectId, object_id
 from charts_py.hub import checks, report
+from charts_py.hub.application import LiveApplication
 from charts_py.hub.client import open_hub
 from charts_py.hub.commits import Checkout
 from charts_py.hub.diagnosis.inspector import Inspector, inspection_deadline
@@ -87,20 +90,21 @@ def run(arguments: argparse.Namespace) -> int:
         rollouts = inspect(rollouts)
         polled = time.monotonic()
         results = checks.check_hub(files, hub.get)
-        warnings = contexts.hub_warnings(arguments.root, files.fleet, files.instance, kubectl, hub.get)
+        mismatches = contexts.hub_warnings(arguments.root, files.fleet, files.instance, kubectl, hub.get)
+        warnings = list(map(command_warning, mismatches))
         if former:
-            warnings.append(str(former))
+            warnings.append(command_warning(str(former)))
             results = former.without_repairs(results)
         else:
             warnings += branch_warnings
         for warning in _warnings(files, results, rollouts):
-            warnings.append(contexts.in_advice(warning, kubectl.context))
+            warnings.append(replace(warning, fix=contexts.in_advice(warning.fix, kubectl.context)))
         if warnings:
             # The wrong cluster looks like a hub that was never connected.
             contexts.announce_hub(files.fleet, files.instance, kubectl)
             print_diagnostic("Check that this is the right cluster before you follow the advice below.")
         for warning in warnings:
-            print_diagnostic(f"warning: {warning}")
+            print_diagnostic(f"warning: {_line(warning)}")
         is_reliable = all(problem.name != checks.VALIDATING_POLICIES for problem in checks.failed(results))
         if goal and is_reliable:
             rollouts = wait_for_rollouts(lambda: inspect(read_all(hub.applications())), arguments.timeout)
@@ -110,7 +114,7 @@ def run(arguments: argparse.Namespace) -> int:
         rollouts = inspector.finish(with_releases(arguments.root, rollouts), deadline)
 
     for warning in (*notices, *rollbacks.warnings(rollouts)):
-        print_diagnostic(f"warning: {warning}")
+        print_diagnostic(f"warning: {_line(warning)}")
         warnings.append(warning)
     is_complete = _print_report(
         rollouts, goal, selection, warnings, is_reliable=is_reliable, as_json=arguments.json
@@ -122,7 +126,7 @@ def _print_report(
     rollouts: list[Rollout],
     goal: Goal | None,
     selection: Selection,
-    warnings: list[str],
+    warnings: list[Finding],
     *,
     is_reliable: bool,
     as_json: bool,
@@ -138,7 +142,7 @@ def _print_report(
             {
                 "complete": is_complete,
                 "everywhere": is_complete and not skipped,
-                "warnings": warnings,
+                "warnings": list(map(_line, warnings)),
                 "rollouts": entries,
             }
         )
@@ -165,25 +169,37 @@ def _read_rollouts(
     return [history.with_starts(rollout, rollouts) for rollout in rollouts]
 
 
-def _warnings(files: HubFiles, results: list[Prerequisite], rollouts: list[Rollout]) -> list[str]:
+def _line(warning: Finding) -> str:
+    return "; ".join(filter(None, (warning.problem, warning.fix)))
+
+
+def _warnings(files: HubFiles, results: list[Prerequisite], rollouts: list[Rollout]) -> list[Finding]:
     warnings = [
-        f"the hub's installation is incomplete: {checks.describe(each)}" for each in checks.failed(results)
+        command_warning(f"the hub's installation is incomplete: {each.name}: {each.found}", each.advice)
+        for each in checks.failed(results)
     ]
     for result in results:
         if result.name == checks.VALIDATING_POLICIES and not result.known:
-            warnings.append(f"could not check the hub's {checks.describe(result)}")
+            problem = f"could not check the hub's {result.name}: {result.found}"
+            warnings.append(command_warning(problem, result.advice))
     for rollout in rollouts:
         root = None if rollout.identity.environment else rollout.parent
         if root and not root.exists:
-            warnings.append(f"the root Application {root.name} is missing; run `{files.command('connect')}`")
+            problem, fix = f"the root Application {root.name} is missing", f"run `{files.command('connect')}`"
+            warnings.append(command_warning(problem, fix, about=_application_id(files, root)))
     return warnings
 
 
-def _branch_warnings(files: HubFiles, rollouts: list[Rollout]) -> list[str]:
+def _branch_warnings(files: HubFiles, rollouts: list[Rollout]) -> list[Finding]:
     for rollout in rollouts:
         if rollout.parent and (problem := outdated_branch(rollout.parent)):
-            return [f"{problem}; if your checkout is up to date, run `{files.command('connect')}`"]
+            fix = f"if your checkout is up to date, run `{files.command('connect')}`"
+            return [command_warning(problem, fix, about=_application_id(files, rollout.parent))]
     return []
+
+
+def _application_id(files: HubFiles, application: LiveApplication) -> ObjectId:
+    return object_id("Application.argoproj.io", files.namespace, application.name)
 
 
 def _summary(

@@ -211,3 +211,13 @@ SYNTH_WARNING: Final = "synth-warning"
 def synth_warning(problem: str, fix: str = "", *, file: str = "", line: int = 0) -> Finding:
     cause = Cause(file=file, line=line) if file else None
     return Finding(SYNTH_WARNING, problem, fix, severity=Severity.WARNING, cause=cause)
+
+
+COMMAND_WARNING: Final = "command-warning"
+"""The rule of a warning about a live cluster. It has no place in a fleet file, so no waiver accepts it."""
+
+
+def command_warning(
+    problem: str, fix: str = "", *, cluster: str = "", about: ObjectId = NO_OBJECT
+) -> Finding:
+    return Finding(COMMAND_WARNING, problem, fix, severity=Severity.WARNING, cluster=cluster, object=about)

@@ -14,7 +14,6 @@ _HEALTH_LAG_SECONDS: Final = 10
 """For this long after a sync, Argo CD can still report the health of the release before it."""
 _LONG_RUN_SECONDS: Final = 24 * 3600
 _UNHEALTHY: Final = ("Progressing", "Degraded", "Suspended")
-_NO_RECORD: Final = "Argo CD has no record of its health"
 
 Outcome = Literal["worked", "lasted", "failed", "unclear"]
 
@@ -47,6 +46,8 @@ class Candidate:
     commit: str
     outcome: Outcome
     reason: str
+    has_record: bool = True
+    """False if nothing at all is known about its health."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -79,7 +80,7 @@ def judge_all(runs: Sequence[Run], health: Sequence[Health], bad_content: str = 
         if later.outcome == "failed" and earlier.outcome != "failed":
             reason = f"the last time, {later.reason}; before that, {earlier.reason}"
             candidates[run.content] = replace(later, outcome="unclear", reason=reason)
-        elif later.reason == _NO_RECORD and earlier.outcome in ("worked", "lasted"):
+        elif not later.has_record and earlier.outcome in ("worked", "lasted"):
             candidates[run.content] = replace(earlier, commit=later.commit)
     return list(candidates.values())
 
@@ -117,7 +118,7 @@ def _judge(run: Run, health: Sequence[Health]) -> Candidate:
         )
     if duration >= _LONG_RUN_SECONDS and not run.has_later_regions and not run.may_have_ended_earlier:
         return result("lasted", f"it ran in this region for {short_duration(duration)} without a rollback")
-    return result("unclear", _NO_RECORD)
+    return replace(result("unclear", "Argo CD has no record of its health"), has_record=False)
 
 
 def _health_until_end(run: Run, health: Sequence[Health]) -> list[Health]:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 
+from charts_py.contract.finding import Finding, command_warning
 from charts_py.contract.settings.delivery import LayerSettings
 from charts_py.contract.settings.environment import Environment
 from charts_py.hub.application import RolloutBlocker
@@ -41,7 +42,7 @@ class RollbackStatus:
         rollout = replace(rollout, exposures=exposures, rollback_command=command)
         return replace(rollout, obstacle=rollout.obstacle or _held_at_bad_release(rollout))
 
-    def warnings(self, rollouts: Sequence[Rollout]) -> list[str]:
+    def warnings(self, rollouts: Sequence[Rollout]) -> list[Finding]:
         """Name the layers whose regions could not be checked."""
         warnings = []
         for rollout in rollouts:
@@ -50,10 +51,11 @@ class RollbackStatus:
                 continue
             commits.update(filter(None, map(current_release, rollout.regions)))
             if not self._has_history or commits.difference(existing_commits(self._root, sorted(commits))):
-                warnings.append(
+                problem = (
                     "could not check which regions run a rolled-back release of "
-                    f"{'/'.join(rollout.identity)}, because this clone lacks their commits; {FETCH_ADVICE}"
+                    f"{'/'.join(rollout.identity)}, because this clone lacks their commits"
                 )
+                warnings.append(command_warning(problem, FETCH_ADVICE))
         return warnings
 
     @cached_property

@@ -148,7 +148,7 @@ def _denial(cluster: Cluster, manifest: Manifest, attempts: int = _ATTEMPTS) -> 
         # This includes a missing namespace, which has nothing to delete.
         return ""
     except KubectlError as error:
-        message = str(error).rpartition(f"in context {cluster.context}: ")[2]
+        message = error.reason
         if any(each in message for each in _INCONCLUSIVE):
             return ""
         is_denial = any(each in message for each in _DENIALS)

@@ -50,19 +50,17 @@ class Cluster(Kubectl):
             response = self.connect()(method, path, body)
         except UserError as error:
             self.disconnect()
-            raise KubectlError(f"{prefix}: {error}") from None
+            raise KubectlError(prefix, reason=str(error)) from None
         if response.ok:
             return dict(response.body)
 
         if response.status == HTTPStatus.UNAUTHORIZED or response.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
             # A new proxy reads the kubeconfig again, in which the user may have renewed the login.
             self.disconnect()
-        message = f"{prefix}: {response.problem}"
+        error_type = ConflictError if response.status == HTTPStatus.CONFLICT else KubectlError
         if response.status == HTTPStatus.NOT_FOUND:
-            raise (
-                NotFoundError(message) if text(response.body, "details", "name") else MissingApiError(message)
-            )
-        raise ConflictError(message) if response.status == HTTPStatus.CONFLICT else KubectlError(message)
+            error_type = NotFoundError if text(response.body, "details", "name") else MissingApiError
+        raise error_type(prefix, reason=response.problem)
 
     def is_administrator(self) -> bool:
         review = {"spec": {"resourceAttributes": {"verb": "*", "resource": "*"}}}

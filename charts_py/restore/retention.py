@@ -6,7 +6,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from charts_py.contract.accessors import text
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.finding import Finding, command_warning
+from charts_py.contract.manifest import Manifest, object_id
 from charts_py.contract.merge_patch import merge_patch
 from charts_py.restore.decisions import reclaim, shared_storage, survivors
 from charts_py.restore.decisions.inventory import (
@@ -94,17 +95,22 @@ def release_used_and_delete_staged(owner: Owner) -> None:
                 owner.update(volume, reclaim.end_of_retention("Delete"))
                 continue
             remaining[name] = claim
-            warnings.append(f"PersistentVolume {name} is not deleted, because {problem}")
+            warnings.append(_warning(name, f"is not deleted, because {problem}"))
             keep(owner, volume)
         elif name in progress.retained_volumes and storage.is_bound(claim, uid(volume)):
             if problem := _release(owner, volume, storage, classes):
-                warnings.append(f"PersistentVolume {name} keeps the reclaim policy Retain, because {problem}")
+                warnings.append(_warning(name, f"keeps the reclaim policy Retain, because {problem}"))
         elif name in progress.retained_volumes or is_staged(claim, progress.id):
             remaining[name] = claim
 
     progress.retained_volumes = remaining
     for warning in warnings:
-        print_diagnostic(f"warning: {warning}; see {_GUIDE}")
+        print_diagnostic(f"warning: {warning.problem}; {warning.fix}")
+
+
+def _warning(volume: str, outcome: str) -> Finding:
+    about = object_id("PersistentVolume", "", volume)
+    return command_warning(f"PersistentVolume {volume} {outcome}", f"see {_GUIDE}", about=about)
 
 
 def _release(owner: Owner, volume: Manifest, storage: Storage, classes: Mapping[str, Manifest]) -> str | None:

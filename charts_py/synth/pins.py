@@ -59,11 +59,15 @@ def pin_warnings(root: Path) -> list[Finding]:
     return []
 
 
+class PinMismatchError(UserError):
+    """Its message already says that the installed commit is not the pinned one."""
+
+
 def refuse_deletions_by_another_commit(root: Path, plans: Iterable[WritePlan]) -> None:
-    """Raise UserError instead of deleting manifests that the pinned commit might still generate."""
+    """Raise an error instead of deleting manifests that the pinned commit might still generate."""
     mismatch = commit_mismatch(root)
     if mismatch and (deleted := list(_deleted_manifests(root, plans))):
-        raise UserError(
+        raise PinMismatchError(
             f"{mismatch}\nThis run would delete {pluralize(len(deleted), 'manifest')}, such as {deleted[0]}, "
             "so nothing was changed. To use the installed commit anyway, run: novacron synth --ignore-pin"
         )

@@ -42,14 +42,14 @@ def run(
     startup = contextlib.nullcontext(lambda: None) if is_deferred else starting_cdk8s()
     with run_lock(request.root / STATE / "lock", report=progress.log), startup as wait_for_cdk8s:
         # Imported here, so that the import overlaps with the startup of Node, which takes as long.
-        from charts_py.synth.pins import commit_mismatch
+        from charts_py.synth.pins import PinMismatchError, commit_mismatch
         from charts_py.synth.synthesis import run_pipeline
 
         try:
             return run_pipeline(request, progress, wait_for_cdk8s, session, reviewer, helm_reviewer)
         except UserError as error:
             # The pinned commit might know the key or the construct that this one rejects.
-            if (mismatch := commit_mismatch(request.root)) and mismatch not in str(error):
+            if not isinstance(error, PinMismatchError) and (mismatch := commit_mismatch(request.root)):
                 progress.log(f"warning: {mismatch}")
             raise
 

@@ -11,6 +11,7 @@ from typing import Final
 
 from charts_py.contract import labels
 from charts_py.contract.argocd.application import IN_CLUSTER
+from charts_py.contract.finding import Finding
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.settings.environment import Environment
 from charts_py.hub.application import LiveApplication, RolloutBlocker
@@ -96,7 +97,7 @@ class Inspector:
         wait(tasks, timeout=max(0, deadline - time.monotonic()))
         return [self._with_result(rollout, is_final=True) for rollout in rollouts]
 
-    def notices(self, rollouts: Sequence[Rollout], deadline: float) -> list[str]:
+    def notices(self, rollouts: Sequence[Rollout], deadline: float) -> list[Finding]:
         """Return what the healthy regions report about themselves, such as unbalanced zones."""
         contexts = {}
         for rollout in rollouts:

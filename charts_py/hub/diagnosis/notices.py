@@ -10,6 +10,8 @@ from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mappings, text
+from charts_py.contract.finding import Finding, command_warning
+from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.hub.application import LiveApplication
 from charts_py.hub.diagnosis.ownership import listed_resources, owned_objects
@@ -28,9 +30,9 @@ def can_have_notice(application: LiveApplication) -> bool:
     return has_region and application.health == "Healthy" and not application.is_lost
 
 
-def read_notices(program: str, contexts: Mapping[LiveApplication, str], deadline: float) -> list[str]:
+def read_notices(program: str, contexts: Mapping[LiveApplication, str], deadline: float) -> list[Finding]:
     """Return the notices of the regions that respond before the `time.monotonic` value `deadline`."""
-    notices: list[str] = []
+    notices: list[Finding] = []
     remaining = list(contexts)
     while remaining and time.monotonic() < deadline:
         batch, remaining = remaining[:_MAX_CONNECTIONS], remaining[_MAX_CONNECTIONS:]
@@ -46,7 +48,7 @@ def read_notices(program: str, contexts: Mapping[LiveApplication, str], deadline
     return notices
 
 
-def _read(application: LiveApplication, connection: Proxy) -> list[str]:
+def _read(application: LiveApplication, connection: Proxy) -> list[Finding]:
     try:
         regions = mappings(connection.send("GET", _REGIONS).body, "items")
     except UserError:
@@ -55,5 +57,6 @@ def _read(application: LiveApplication, connection: Proxy) -> list[str]:
     for region in owned_objects(application, [dict(each) for each in regions]):
         ready = condition(region, "Ready", "True")
         if (reason := text(ready, "reason")) not in ("", names.ALL_READY):
-            notices.append(f"{application.region} reports {reason}: {text(ready, 'message')}")
+            problem = f"{application.region} reports {reason}: {text(ready, 'message')}"
+            notices.append(command_warning(problem, about=ObjectId.of(region)))
     return notices

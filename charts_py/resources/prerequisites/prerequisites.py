@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from enum import StrEnum
 from typing import Any, Final
 from urllib.parse import quote, unquote
 
@@ -121,8 +122,8 @@ def _check_add_ons(
             by_argocd = ", or set `addOns: {}`" if add_on.key and region.add_ons is None else ""
             advice = f"install it ({add_on.install}){by_argocd}. {add_on.if_missing}"
         of_add_on = {path: responses[path] for path in add_on.paths(region)}
-        result = _check_responses(add_on.name, of_add_on, add_on.owner, advice)
-        yield _as_upcoming(result) if (add_on.key or add_on.part_of) in upcoming else result
+        is_upcoming = (add_on.key or add_on.part_of) in upcoming
+        yield _check_responses(add_on.name, of_add_on, add_on.owner, advice, is_upcoming=is_upcoming)
 
 
 def _check_externals(
@@ -142,22 +143,15 @@ def _check_externals(
         if item.content is not None:
             advice += f". `novacron secrets {region.path}` lists its keys"
         path = api_path(item)
-        result = _check_responses(f"{item.kind} {display_name}", {path: responses[path]}, item.owner, advice)
 
         is_from_chart = item.kind in _CHART_KINDS and (item.namespace or item.name) in chart_namespaces
         if item.kind == "APIService":
             is_from_chart = "prometheusAdapter" in upcoming
-        yield _as_upcoming(result) if is_from_chart else result
+        name = f"{item.kind} {display_name}"
+        yield _check_responses(name, {path: responses[path]}, item.owner, advice, is_upcoming=is_from_chart)
 
 
 _CHART_KINDS: Final = ("DaemonSet", "Deployment", "Namespace", "Service")
-
-
-def _as_upcoming(result: Prerequisite) -> Prerequisite:
-    if not result.found.startswith("missing"):
-        return result
-    advice = "installs it with the add-ons; run this command again afterwards"
-    return replace(result, known=False, warning=True, owner="Argo CD", advice=advice)
 
 
 def api_path(item: ExternalObject) -> str:
@@ -192,29 +186,39 @@ def _results_from_sync(item: ExternalObject) -> bool:
     return item.owner == OPERATOR or (is_region_workload and bool(item.labels))
 
 
+class _Problem(StrEnum):
+    MISSING = "missing"
+    NOT_READY = "not ready"
+
+
 def _check_responses(
-    name: str, responses: Mapping[str, LookupResult], owner: str, advice: str
+    name: str, responses: Mapping[str, LookupResult], owner: str, advice: str, *, is_upcoming: bool
 ) -> Prerequisite:
-    denied = next((each for each in responses.values() if isinstance(each, AccessDenied)), None)
-    problems = (
-        f"{problem}: {unquote(path)}"
-        for path, each in responses.items()
-        if not isinstance(each, AccessDenied) and (problem := _problem(each))
-    )
-    problem = next(problems, "")
-    if denied is not None and not problem:
+    """`is_upcoming` means that Argo CD installs what is missing with the add-ons."""
+    for path, response in responses.items():
+        if not isinstance(response, AccessDenied) and (problem := _problem(response)):
+            found = f"{problem}: {unquote(path)}"
+            result = Prerequisite(name=name, found=found, ok=False, owner=owner, advice=advice)
+            if is_upcoming and problem is _Problem.MISSING:
+                advice = "installs it with the add-ons; run this command again afterwards"
+                return replace(result, known=False, warning=True, owner="Argo CD", advice=advice)
+            return result
+
+    if denied := [each for each in responses.values() if isinstance(each, AccessDenied)]:
         advice = "check it manually, or use an account that has permission to read it"
-        return Prerequisite(name=name, found=denied.reason, ok=False, known=False, owner=owner, advice=advice)
-    return Prerequisite(name=name, found=problem or "yes", ok=not problem, owner=owner, advice=advice)
+        return Prerequisite(
+            name=name, found=denied[0].reason, ok=False, known=False, owner=owner, advice=advice
+        )
+    return Prerequisite(name=name, found="yes", ok=True, owner=owner, advice=advice)
 
 
-def _problem(response: Mapping[str, Any] | None) -> str:
+def _problem(response: Mapping[str, Any] | None) -> _Problem | None:
     if response is None:
-        return "missing"
-    if "items" in response:
-        pods = response["items"] or ()
-        return "" if any(_is_healthy(pod) for pod in pods) else ("not ready" if pods else "missing")
-    return "" if _is_healthy(response) else "not ready"
+        return _Problem.MISSING
+    objects = response.get("items", [response])
+    if not objects:
+        return _Problem.MISSING
+    return None if any(map(_is_healthy, objects)) else _Problem.NOT_READY
 
 
 def _is_healthy(obj: Mapping[str, Any]) -> bool:

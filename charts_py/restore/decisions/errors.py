@@ -19,8 +19,10 @@ class VolumeError(RestoreError):
 class KubectlError(RestoreError):
     """kubectl failed, possibly only for the moment. `output` is its standard output."""
 
-    def __init__(self, message: str, output: str = "") -> None:
-        super().__init__(message)
+    def __init__(self, message: str, output: str = "", *, reason: str = "") -> None:
+        super().__init__(f"{message}: {reason}" if reason else message)
+        self.reason = reason or message
+        """What the API server or kubectl said."""
         self.output = output
 
 

@@ -49,6 +49,7 @@ _MAX_OPEN: Final = 6
 _ICONS: Final = {Severity.IGNORE: "", Severity.NOTICE: "", Severity.WARNING: "🟠 ", Severity.DANGER: "🔴 "}
 _IN_FULL_REPORT: Final = "shown only in the full report"
 _REFUSED_ICON: Final = "⛔ "
+NOT_EVALUATED_HEADING: Final = f"#### {_REFUSED_ICON}Not evaluated"
 _DIGEST: Final = re.compile(r"(?<=sha256:[0-9a-f]{12})[0-9a-f]{52}")
 
 
@@ -181,7 +182,7 @@ def _not_evaluated_section(report: Report, names: _NameFormatter, space: int) ->
         for group in unevaluated_groups(report)
     ]
     table = _table(["File", "Application", "Reason"], "---", rows, space)
-    return f"#### {_REFUSED_ICON}Not evaluated\n\n{table}"
+    return f"{NOT_EVALUATED_HEADING}\n\n{table}"
 
 
 def _settings_section(report: Report, space: int) -> str:
