@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from charts_py.contract.accessors import identify
@@ -19,6 +19,8 @@ class RenderedChart(NamedTuple):
     objects: dict[ObjectId, Manifest]
     """The objects that Argo CD syncs, in their namespaces."""
     rendering: Rendering
+    definitions: Sequence[Manifest] = ()
+    """Unlike `objects`, this also has the definitions that a later one replaces."""
 
 
 def chart_request(
@@ -43,5 +45,5 @@ def render_chart(repository: Repository, request: Request) -> RenderedChart:
         for each in manifests
         if identify(each)
     ]
-    objects = {ObjectId.of(manifest): manifest for manifest in placed if not argo.is_skipped(manifest)}
-    return RenderedChart(objects, rendering)
+    definitions = [manifest for manifest in placed if not argo.is_skipped(manifest)]
+    return RenderedChart({ObjectId.of(each): each for each in definitions}, rendering, definitions)
