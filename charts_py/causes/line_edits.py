@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import difflib
 import io
 import re
 import tokenize
@@ -15,12 +14,13 @@ from typing import Any, Final
 
 from charts_py.contract.accessors import descendants
 from charts_py.contract.text_encoding import decode
+from charts_py.review.line_matcher import LineMatcher
 
 _WORD: Final = re.compile(r"\w(?:[\w.+-]*\w)?")
 _QUANTITY: Final = re.compile(r"(\d+)[a-z]+")
 _MAX_BYTES: Final = 1024 * 1024
 _MAX_LINES: Final = 10_000
-"""In the worst case, the time to compare two files grows with the square of their lines."""
+"""Each changed field is compared with every edited line."""
 
 
 class SourceText:
@@ -82,7 +82,7 @@ def line_edits(old: SourceText, new: SourceText) -> Iterator[LineEdit]:
     """Yield the edits. Empty lines, and with them comments, are not compared."""
     old_indexes = [index for index, line in enumerate(old.lines) if line]
     new_indexes = [index for index, line in enumerate(new.lines) if line]
-    matcher = difflib.SequenceMatcher(a=list(filter(None, old.lines)), b=list(filter(None, new.lines)))
+    matcher = LineMatcher(list(filter(None, old.lines)), list(filter(None, new.lines)))
 
     for operation, old_start, old_end, new_start, new_end in matcher.get_opcodes():
         if operation == "equal":

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Sequence
-from difflib import SequenceMatcher
 from functools import lru_cache
 from itertools import chain
 from typing import Any, Final, NamedTuple
@@ -12,10 +11,9 @@ from typing import Any, Final, NamedTuple
 from charts_py.contract.accessors import named_entries
 from charts_py.contract.program import terminal
 from charts_py.output import canonical
+from charts_py.review.line_matcher import LineMatcher
 
 CONTEXT_LINES: Final = 3
-_MAX_EXACT_LINES: Final = 1000
-"""Above this, frequent lines are not used as anchors, because matching them takes quadratic time."""
 
 
 class Line(NamedTuple):
@@ -57,8 +55,7 @@ def text_diff(old: str, new: str) -> tuple[Line, ...]:
 
 def _diff(old: Sequence[Line], new: Sequence[Line], context: int) -> Iterator[Line]:
     before, after = ([line.text for line in side] for side in (old, new))
-    matcher = SequenceMatcher(None, before, after, autojunk=len(after) > _MAX_EXACT_LINES)
-    for group in matcher.get_grouped_opcodes(context):
+    for group in LineMatcher(before, after).get_grouped_opcodes(context):
         hunk: list[Line] = []
         for tag, old_start, old_end, new_start, new_end in group:
             if tag != "equal":

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from difflib import SequenceMatcher
 from functools import cache
 from typing import Final
 
@@ -18,11 +17,12 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.contract.text_encoding import decode
 from charts_py.inputs.positions import Mark
 from charts_py.review.change import Change
+from charts_py.review.line_matcher import LineMatcher
 from charts_py.validation.schemas.check import field_name
 
 _MAX_CAUSES: Final = 5
 _MAX_COMPARED_LINES: Final = 5000
-"""The time to compare two files grows with the square of their length."""
+"""Each changed object is compared with every edited line."""
 _TEMPLATE: Final = re.compile(r"(.*/)?(templates|crds)/[^_]*\.(ya?ml|json)")
 """A Helm template that produces objects of its own, unlike a file of helpers."""
 
@@ -149,7 +149,7 @@ class Causes:
         if max(len(old), len(new)) > _MAX_COMPARED_LINES:
             return []
         edited = []
-        for tag, old_start, old_end, new_start, new_end in SequenceMatcher(None, old, new).get_opcodes():
+        for tag, old_start, old_end, new_start, new_end in LineMatcher(old, new).get_opcodes():
             if tag == "delete":
                 edited += [(number + 1, old[number]) for number in range(old_start, old_end)]
             elif tag != "equal":
