@@ -96,12 +96,17 @@ class _Outcome:
     def create_or_keep(self, path: Path, text: str) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
         try:
-            with path.open("x", encoding="utf-8", newline="\n") as file:
-                file.write(text)
+            file = path.open("x", encoding="utf-8", newline="\n")
         except FileExistsError:
             self.kept.append(path)
-        else:
-            self.created.append(path)
+            return
+        try:
+            with file:
+                file.write(text)
+        except BaseException:
+            path.unlink(missing_ok=True)  # The next run would keep the truncated file.
+            raise
+        self.created.append(path)
 
 
 def run(arguments: argparse.Namespace) -> int:

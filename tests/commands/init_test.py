@@ -2,12 +2,13 @@
 
 import json
 import re
+import sys
 
 import pytest
 import yaml
 
 from tests.in_process_cli import novacron, novacron_output
-from tests.repository import ROOT, Repository, changed_paths, git
+from tests.repository import ROOT, Repository, changed_paths, git, run_program
 
 FLEET = "fleet/staging.yaml"
 
@@ -210,3 +211,18 @@ def test_existing_objects_satisfy_references_and_delete_patches_remove_objects(r
         fleet.read_text().replace("PodDisruptionBudget/novacron-api:", "PriorityClass/novacron-critical:")
     )
     assert "priority-class-missing" in novacron_output(repository, "synth", code=1)
+
+
+@pytest.mark.slow
+def test_failed_write_leaves_no_truncated_file_for_the_next_run(tmp_path):
+    """A limit on the file size stands in for a full disk."""
+    whole, retried = (Repository(root=tmp_path / name / "fleet") for name in ("whole", "retried"))
+    for each in (whole, retried):
+        each.root.mkdir(parents=True)
+    limited = 'ulimit -f 1 && exec "$0" -B -m charts_py.cli init'
+    assert "File too large" in run_program("sh", "-c", limited, sys.executable, cwd=retried.root).stderr
+
+    for each in (whole, retried):
+        novacron_output(each, "init")
+
+    assert run_program("diff", "-r", whole.root, retried.root).stdout == ""
