@@ -16,24 +16,22 @@ _POLL_INTERVAL_SECONDS = 0.1
 
 
 @contextlib.contextmanager
-def run_lock(path: Path, *, report: Callable[[str], None], timeout_seconds: float = 600) -> Iterator[None]:
+def run_lock(
+    path: Path, *, report: Callable[[str], None], timeout_seconds: float = 600, only_reads: bool = False
+) -> Iterator[None]:
     """Hold an exclusive lock on `path`, such as the repository's `.novacron/lock`, while the block runs.
 
     The file is created if necessary. The kernel releases the lock when its holder dies, even from `kill -9`,
     and child processes do not inherit it. If another run holds the lock, `report` is called once with a
-    message.
+    message. A block that `only_reads` runs without the lock if the file is not writable.
 
     Raises:
         UserError: The lock is still held after `timeout_seconds`, or the file cannot be opened or locked.
     """
-    try:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o644)
-    except OSError as error:
-        raise UserError(
-            f"{path}: cannot open the lock file: {error.strerror}; make it writable or delete it, then try "
-            "again"
-        ) from error
+    descriptor = _open(path, is_optional=only_reads)
+    if descriptor is None:
+        yield
+        return
     try:
         for attempt, _ in enumerate(Poller(timeout_seconds, _POLL_INTERVAL_SECONDS)):
             if _try_lock(descriptor, path):
@@ -53,6 +51,19 @@ def run_lock(path: Path, *, report: Callable[[str], None], timeout_seconds: floa
         # Closing the file would not release the lock while a child process is between fork and exec.
         fcntl.flock(descriptor, fcntl.LOCK_UN)
         os.close(descriptor)
+
+
+def _open(path: Path, *, is_optional: bool) -> int | None:
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        return os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o644)
+    except OSError as error:
+        if is_optional and error.errno in (errno.EACCES, errno.EPERM, errno.EROFS):
+            return None
+        raise UserError(
+            f"{path}: cannot open the lock file: {error.strerror}; make it writable or delete it, then try "
+            "again"
+        ) from error
 
 
 def _try_lock(descriptor: int, path: Path) -> bool:

@@ -1,3 +1,4 @@
+import errno
 import os
 import signal
 import subprocess
@@ -105,3 +106,21 @@ def test_symlink_in_place_of_the_lock_file_is_rejected(lock: Path, tmp_path: Pat
         pass
 
     assert not (tmp_path / "precious").exists()
+
+
+def test_only_a_reader_runs_on_a_read_only_file_system(lock: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(*_: object, **__: object) -> None:
+        raise OSError(errno.EROFS, "Read-only file system")
+
+    monkeypatch.setattr(Path, "mkdir", refuse)  # Permissions do not stop root.
+
+    with run_lock(lock, report=print, only_reads=True):
+        assert not lock.exists()
+    with pytest.raises(UserError, match="cannot open the lock file"), run_lock(lock, report=print):
+        pass
+
+
+def test_reader_waits_for_a_lock_that_it_can_open(lock: Path, holder: subprocess.Popen[str]) -> None:
+    reader = run_lock(lock, report=print, timeout_seconds=0, only_reads=True)
+    with pytest.raises(UserError, match="still held"), reader:
+        pass

@@ -40,7 +40,8 @@ def run(
     # Workers cannot share a running Node.js, so a large fleet starts it only after they are forked.
     is_deferred = session is None and may_build_in_workers(request.root)
     startup = contextlib.nullcontext(lambda: None) if is_deferred else starting_cdk8s()
-    with run_lock(request.root / STATE / "lock", report=progress.log), startup as wait_for_cdk8s:
+    lock = run_lock(request.root / STATE / "lock", report=progress.log, only_reads=request.check_only)
+    with lock, startup as wait_for_cdk8s:
         # Imported here, so that the import overlaps with the startup of Node, which takes as long.
         from charts_py.synth.pins import PinMismatchError, commit_mismatch
         from charts_py.synth.synthesis import run_pipeline
