@@ -5,16 +5,26 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import NamedTuple
 
 from charts_py.contract.finding import Cause, Finding
+from charts_py.contract.grouping import group_by
 from charts_py.contract.image_reference import Image
-from charts_py.contract.manifest import ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import GENERATED
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.image_files import REGIONS_KEY, ImageFile, read_image_files
 from charts_py.inputs.documents import parse_objects
+from charts_py.output.file_names import identity_of_file
 from charts_py.resources.team_images import container_images
+
+
+class _RegionContents(NamedTuple):
+    """A region's custom manifests and generated files, each by namespace."""
+
+    manifests: Mapping[str, list[Manifest]]
+    files: Mapping[str, list[bytes]]
 
 
 def team_image_warnings(
@@ -22,6 +32,7 @@ def team_image_warnings(
 ) -> list[Finding]:
     """Return the warnings for all image files. `outputs` has the generated files of each directory."""
     environments = {source.environment.name: source for source in sources}
+    by_namespace: dict[str, _RegionContents] = {}
     warnings: list[Finding] = []
     for file in read_image_files(fleet)[0]:
         if file.environment not in environments:
@@ -30,34 +41,43 @@ def team_image_warnings(
         contents = {}
         for region in source.environment.regions:
             generated = outputs.get(f"{GENERATED}/{region.path}")
-            if generated is not None:
-                contents[region.name] = [
-                    text for path, text in generated.items() if f"_{file.namespace}_" in path
-                ]
-                warnings += _discarded_tags(file, source, region)
-                warnings += _overridden_entries(file, region, contents[region.name])
+            if generated is None:
+                continue
+            if region.path not in by_namespace:
+                by_namespace[region.path] = _group_by_namespace(region, generated)
+            manifests, files = by_namespace[region.path]
+            contents[region.name] = files.get(file.namespace, [])
+            warnings += _discarded_tags(file, source, region, manifests.get(file.namespace, []))
+            warnings += _overridden_entries(file, region, contents[region.name])
         if contents:
             warnings += _unused_entries(file, contents)
     return list(dict.fromkeys(warnings))
 
 
-def _discarded_tags(file: ImageFile, source: FleetSource, region: Region) -> Iterator[Finding]:
+def _group_by_namespace(region: Region, generated: Mapping[str, bytes]) -> _RegionContents:
+    files: dict[str, list[bytes]] = {}
+    for path, content in generated.items():
+        if identity := identity_of_file(path):
+            files.setdefault(identity.namespace, []).append(content)
+    return _RegionContents(group_by(region.manifests, lambda each: ObjectId.of(each).namespace), files)
+
+
+def _discarded_tags(
+    file: ImageFile, source: FleetSource, region: Region, manifests: Sequence[Manifest]
+) -> Iterator[Finding]:
     """Report the tags in custom manifests that the file replaces.
 
     The objects of an app are not checked, because the default tag of a Helm chart cannot be removed.
     """
     entries = file.entries_in(region.name)
-    for manifest in region.manifests:
-        identity = ObjectId.of(manifest)
-        if identity.namespace != file.namespace:
-            continue
+    for manifest in manifests:
         for image in container_images(manifest):
             entry = entries.get(Image.parse(image).name)
             if entry is None or image == Image.parse(image).name:
                 continue
             if image in (entry.reference, Image.parse(entry.reference)._replace(digest="").reference):
                 continue
-            path, line = source.origins[region.name][identity]
+            path, line = source.origins[region.name][ObjectId.of(manifest)]
             message = (
                 f"this overrides {image} in a manifest. Remove the tag there. To run it in one region, "
                 f"pin it under the entry's `{REGIONS_KEY}`"

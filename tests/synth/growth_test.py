@@ -3,6 +3,7 @@
 import cProfile
 import gc
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
@@ -11,14 +12,17 @@ from charts_py.contract.settings.additions import Pods
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.dwcp import Peer
 from charts_py.contract.settings.environment import Environment
+from charts_py.fleet.read import read_sources
 from charts_py.resources.additions import with_additions
 from charts_py.resources.argocd import argocd
 from charts_py.resources.argocd.deployed import HUB, Deployed, DeployedApplication
 from charts_py.resources.argocd.projects import Destination
 from charts_py.resources.dwcp import dwcp
+from charts_py.synth.team_image_warnings import team_image_warnings
 from charts_py.validation.agent_config import agent_settings
 from charts_py.validation.checks import registry
 from charts_py.validation.checks.memo import Memo
+from tests.fakes.team_fleet import TeamFleet, deployment
 from tests.lab import lab
 
 SMALL, FACTOR = 25, 4
@@ -170,6 +174,25 @@ def check_an_argo_cd_in_each_cluster(count):
 )
 def test_four_times_the_input_takes_four_times_the_calls(step):
     small, large = count_calls(step(SMALL)), count_calls(step(SMALL * FACTOR))
+    assert large < 1.1 * FACTOR * small
+
+
+@pytest.mark.slow
+def test_four_times_the_image_files_take_four_times_the_calls(tmp_path):
+    def calls(count):
+        fleet = TeamFleet.create(tmp_path / str(count), regions=("one",))
+        files = {}
+        for name in (f"team-{number}" for number in range(count)):
+            fleet.set_directory(name, deployment(name))
+            fleet.write(f"fleet/images/{name}/lab.yaml", "web: {image: 'registry.example.com/web:2'}")
+            files[f"app/Deployment.apps_{name}_web.yaml"] = b"image: registry.example.com/web:2"
+        sources, warnings = read_sources(fleet.root / "fleet"), []
+        check = partial(team_image_warnings, fleet.root / "fleet", sources, {"generated/lab/one": files})
+        total = count_calls(lambda: warnings.extend(check()))
+        assert len(warnings) == count  # Each manifest has a tag that its image file replaces.
+        return total
+
+    small, large = calls(SMALL), calls(SMALL * FACTOR)
     assert large < 1.1 * FACTOR * small
 
 
