@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import lru_cache
 from typing import Any, Final
 
 from charts_py.application_sets.generators import expand_application_set
@@ -46,28 +47,38 @@ def instance_of(path: str) -> str:
 
 def parse_deployed(files: Mapping[str, bytes]) -> Deployed:
     """Return what these files deploy. A file that cannot be read, as after a merge conflict, is skipped."""
+    parsed = [_parse_file(path, content) for path, content in files.items()]
+    return Deployed(
+        applications={key: value for each in parsed for key, value in each.applications.items()},
+        add_ons={key: value for each in parsed for key, value in each.add_ons.items()},
+        projects={key: value for each in parsed for key, value in each.projects.items()},
+    )
+
+
+@lru_cache(maxsize=1 << 14)
+def _parse_file(path: str, content: bytes) -> Deployed:
+    """Return what one file deploys. The result is cached, because versions share most files."""
     applications, add_ons, projects = {}, {}, {}
-    for path, content in files.items():
-        instance = instance_of(path)
-        for manifest in (argocd_objects(path, content) or {}).values():
-            name = text(manifest, "metadata", "name")
-            if manifest.get("kind") == "AppProject":
-                projects[instance, name] = Grants.of_project(manifest)
-                continue
-            if manifest.get("kind") != "Application":
-                continue
-            object_labels = mapping(manifest, "metadata", "labels")
-            if labels.REGION not in object_labels:
-                continue
-            application = _application(instance, manifest, in_rollout=path.endswith(rollout.FILE))
-            if object_labels.get(labels.PART) == names.ADD_ONS:
-                add_ons[name] = application
-                continue
-            # The path in Git starts with `argocd.folder`.
-            region = f"{GENERATED}/{object_labels.get(labels.ENVIRONMENT)}/{object_labels[labels.REGION]}/"
-            _, found, layer = text(manifest, "spec", "source", "path").rpartition(region)
-            if found:
-                applications[region + layer] = application
+    instance = instance_of(path)
+    for manifest in (argocd_objects(path, content) or {}).values():
+        name = text(manifest, "metadata", "name")
+        if manifest.get("kind") == "AppProject":
+            projects[instance, name] = Grants.of_project(manifest)
+            continue
+        if manifest.get("kind") != "Application":
+            continue
+        object_labels = mapping(manifest, "metadata", "labels")
+        if labels.REGION not in object_labels:
+            continue
+        application = _application(instance, manifest, in_rollout=path.endswith(rollout.FILE))
+        if object_labels.get(labels.PART) == names.ADD_ONS:
+            add_ons[name] = application
+            continue
+        # The path in Git starts with `argocd.folder`.
+        region = f"{GENERATED}/{object_labels.get(labels.ENVIRONMENT)}/{object_labels[labels.REGION]}/"
+        _, found, layer = text(manifest, "spec", "source", "path").rpartition(region)
+        if found:
+            applications[region + layer] = application
     return Deployed(applications=applications, add_ons=add_ons, projects=projects)
 
 

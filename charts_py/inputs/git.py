@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
 import stat
@@ -16,7 +17,6 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.inputs.text import MAX_FILE_BYTES, oversized_content, read_limited
 
 _MAX_LOOKUPS_BY_PATH: Final = 200
-_REGULAR_FILE_MODE: Final = "100"
 MAIN_BRANCHES: Final = ("origin/HEAD", "origin/main", "main", "origin/master", "master")
 
 
@@ -136,26 +136,28 @@ def read_at_commit(root: Path, base: str, paths: Sequence[str]) -> list[bytes | 
         if "\n" in path:
             raise UserError(f"{path!r}: the file name contains a line break; rename or delete the file")
     # Git walks the tree again for each path, and prints equal files again. Object IDs avoid both.
-    ids = _blob_ids(root, base, paths) if len(paths) > _MAX_LOOKUPS_BY_PATH else {}
+    ids = {}
+    if len(paths) > _MAX_LOOKUPS_BY_PATH:
+        with contextlib.suppress(UserError):  # Without a listing, each path is looked up.
+            ids = object_ids(root, base, sorted({path.partition("/")[0] for path in paths if "/" in path}))
     names = [ids.get(path) or f"{base}:./{path}" for path in paths]
     distinct = list(dict.fromkeys(names))
-    contents = dict(zip(distinct, _read_blobs(root, distinct), strict=True))
+    contents = dict(zip(distinct, read_blobs(root, distinct), strict=True))
     return [contents[name] for name in names]
 
 
-def _blob_ids(root: Path, commit: str, paths: Sequence[str]) -> dict[str, str]:
-    """Return the object ID of each regular file in the top-level directories of the paths."""
-    directories = sorted({path.partition("/")[0] for path in paths if "/" in path})
-    listing = run_git(root, "--literal-pathspecs", "ls-tree", "-r", "-z", commit, "--", *directories).stdout
+def object_ids(root: Path, commit: str, directories: Sequence[str]) -> dict[str, str]:
+    """Return the object ID of each file below the directories, by path. Raise UserError if Git fails."""
+    listing = git_output(root, "--literal-pathspecs", "ls-tree", "-r", "-z", commit, "--", *directories)
     ids = {}
-    for entry in os.fsdecode(listing).split("\0"):
+    for entry in listing.split("\0")[:-1]:
         attributes, _, path = entry.partition("\t")
-        if attributes.startswith(_REGULAR_FILE_MODE):
-            ids[path] = attributes.rpartition(" ")[2]
+        ids[path] = attributes.rpartition(" ")[2]
     return ids
 
 
-def _read_blobs(root: Path, names: Sequence[str]) -> list[bytes | None]:
+def read_blobs(root: Path, names: Sequence[str]) -> list[bytes | None]:
+    """Return the content of each object, or None if it is not a file."""
     sizes = _oversized_blobs(root, names)
     request = os.fsencode("".join(f"{name}\n" for name in names if name not in sizes))
     output = BytesIO(run_git(root, "cat-file", "--batch", "--buffer", stdin=request).stdout)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache, partial
@@ -21,6 +22,10 @@ from charts_py.resources.argocd.deployed import Deployed
 
 _FORGOTTEN_PATH: Final = f"{ARGOCD}/{FORGOTTEN_FILE}"
 _COUNT: Final = re.compile(rb"^\d{1,9}(?=\s*$)", re.MULTILINE)
+_MAX_CACHED_COMMITS: Final = 256
+"""Each override can have its own commit, and several steps read it. The limit bounds a `--watch` session."""
+_ARGOCD_BLOBS: Final[dict[str, bytes | None]] = {}
+"""The files of `argocd/` that Git has returned, by object ID."""
 
 _Reader = Callable[[Sequence[str]], Sequence[bytes | None]]
 
@@ -64,12 +69,20 @@ class Version:
                 yield StoredObject(path, content or b"", manifest)
 
 
-@lru_cache(maxsize=4)
+@lru_cache(maxsize=_MAX_CACHED_COMMITS)
 def read_commit(root: Path, commit: str) -> Version:
-    """Read a commit. `root` is absolute. The cache serves `--watch`, because a commit never changes."""
-    paths = git.git_paths(root, "ls-tree", "-r", "--name-only", commit, "--", GENERATED, ARGOCD)
-    version = _read_argocd(paths, partial(git.read_at_commit, root, commit))
-    return replace(version, paths={path for path in paths if path.startswith(f"{GENERATED}/")})
+    """Read a commit. `root` is absolute. The result is cached, because a commit never changes."""
+    ids = git.object_ids(root, commit, [GENERATED, ARGOCD])
+    version = _read_argocd(ids, lambda paths: _read_shared(root, [ids.get(path) for path in paths]))
+    paths = {sys.intern(path) for path in ids if path.startswith(f"{GENERATED}/")}
+    return replace(version, paths=paths, read=partial(git.read_at_commit, root, commit))
+
+
+def _read_shared(root: Path, ids: Sequence[str | None]) -> list[bytes | None]:
+    """Return the content of these objects. Commits share most files, so Git reads only the new ones."""
+    if unread := [each for each in dict.fromkeys(ids) if each and _ARGOCD_BLOBS.get(each) is None]:
+        _ARGOCD_BLOBS.update(zip(unread, git.read_blobs(root, unread), strict=True))
+    return [_ARGOCD_BLOBS[each] if each else None for each in ids]
 
 
 def read_disk(root: Path) -> Version:

@@ -12,7 +12,6 @@ from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.generated_files import access_grants
 from charts_py.generated_files.access_grants import Grant, Owner, State
-from charts_py.inputs.git import existing_commits, find_git_root
 from charts_py.resources.argocd.layers import RegionLayer
 from charts_py.synth.generated_version import StoredObject, read_commit
 from charts_py.synth.history import Entry, History, Source
@@ -86,7 +85,7 @@ def missing_access_warnings(
     for layer in layers:
         if layer.override is None or not names.is_chart_layer(layer.name) or not layer.region.runtime:
             continue
-        if find_git_root(root) is None or not existing_commits(root, [layer.override]):
+        if not layer.pinned.objects:
             continue  # `Overrides` has warned that it cannot read the commit.
 
         owner = Owner(layer.region.path, layer.name)

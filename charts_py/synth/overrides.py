@@ -50,23 +50,29 @@ def commit_problem(root: Path, revision: str, directory: str, commit: str) -> st
 
 
 def _directory_problem(root: Path, directory: str, commit: str) -> str | None:
-    if not git.git_paths(root, "ls-tree", "--name-only", commit, "--", f"{directory}/"):
+    version = read_commit(root.absolute(), commit)
+    paths = _paths_below(directory, version)
+    if not paths:
         return f"commit {commit} has no directory {directory}; choose a commit that deploys this layer there"
-    if old := next(_unsupported_releases(root, directory, commit), None):
+    if old := next(_unsupported_releases(version, paths), None):
         return f"at commit {commit}, {unsupported_message(old)}; choose a newer commit"
     return None
 
 
-def _unsupported_releases(root: Path, directory: str, commit: str) -> Iterator[str]:
-    """Yield each unsupported image or version that NovaCron's own workloads in `directory` would run."""
-    version = read_commit(root.absolute(), commit)
-    paths = []
-    for path in sorted(version.paths):
-        identity = identity_of_file(path) if path.startswith(f"{directory}/") else None
-        if identity is not None and identity.name in _RUNTIME_WORKLOADS:
-            paths.append(path)
+def _paths_below(directory: str, version: Version) -> list[str]:
+    prefix = f"{directory}/"
+    return sorted(path for path in version.paths if path.startswith(prefix))
 
-    for _, manifest in version.objects(paths):
+
+def _unsupported_releases(version: Version, paths: Sequence[str]) -> Iterator[str]:
+    """Yield each unsupported image or version that NovaCron's own workloads in these files would run."""
+    workloads = []
+    for path in paths:
+        identity = identity_of_file(path)
+        if identity is not None and identity.name in _RUNTIME_WORKLOADS:
+            workloads.append(path)
+
+    for _, manifest in version.objects(workloads):
         yield from filter(is_unsupported_image, container_images(manifest))
         own_labels = mapping(manifest, "metadata", "labels")
         # The tag can be a commit or a build number, but the label is always the region's version.
@@ -174,8 +180,8 @@ class Overrides:
 def _content(layer: RegionLayer, version: Version) -> PinnedContent:
     objects: dict[ObjectId, str] = {}
     released = set()
-    for path in version.paths:
-        identity = identity_of_file(path) if path.startswith(f"{layer.directory}/") else None
+    for path in _paths_below(layer.directory, version):
+        identity = identity_of_file(path)
         if identity is None:
             continue
         if is_moved_copy(path):
@@ -218,9 +224,9 @@ def _unsafe_objects(layer: RegionLayer, content: PinnedContent, version: Version
 
 def _shared_objects(layer: RegionLayer, layers: Sequence[RegionLayer]) -> Iterator[str]:
     """Yield a message for each object that the override restores although another Application syncs it."""
-    if not layer.pinned.objects:
-        return
     restored = layer.pinned.objects.keys() - layer.objects
+    if not restored:
+        return
     for other in layers:
         if other is not layer and other.cluster == layer.cluster:
             for identity in sorted(restored & {*other.objects, *other.pinned.objects}):

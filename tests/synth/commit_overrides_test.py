@@ -1,12 +1,16 @@
 """An override pins one layer in one region, and synth refuses a commit that Argo CD cannot sync safely."""
 
+from unittest.mock import Mock
+
 import pytest
 import yaml
 
 from charts_py.contract import labels
 from charts_py.contract.argocd.objects import is_skipped
 from charts_py.contract.manifest import ObjectId
-from charts_py.synth.generated_version import read_disk
+from charts_py.generated_files import argocd_files
+from charts_py.inputs import git as git_client
+from charts_py.synth.generated_version import read_commit, read_disk
 from charts_py.synth.overrides import commit_problem
 from tests.fakes.team_fleet import TeamFleet, claim, cluster_role, config_map, fleet_file
 from tests.in_process_cli import novacron
@@ -196,3 +200,34 @@ def test_commit_with_an_unprotected_volume_is_refused(tmp_path):
     set_argocd(fleet, mode="hub")
     override(fleet, "core", one=without_argocd)
     assert "removing the override would delete its data" in refusal(fleet)
+
+
+def test_each_override_adds_two_git_processes_and_no_parse(tmp_path, monkeypatch):
+    fleet = create(tmp_path)
+    teams = [f"team-{number}" for number in range(8)]
+    for team in teams:
+        fleet.set_directory(team, config_map("default", team))
+    fleet.commit()
+    commits = {}
+    for team in teams:
+        git(fleet.root, "commit", "--quiet", "--allow-empty", "-m", team)
+        commits[team] = git(fleet.root, "rev-parse", "HEAD").strip()
+    fleet.commit()
+
+    def work(count):
+        set_argocd(
+            fleet, layers={f"app/{each}": {"overrides": {"one": commits[each]}} for each in teams[:count]}
+        )
+        fleet.commit()
+        fleet.commit()
+        read_commit.cache_clear()
+        start_git, parse = Mock(wraps=git_client.start_git), Mock(wraps=argocd_files.argocd_objects)
+        with monkeypatch.context() as patch:
+            patch.setattr(git_client, "start_git", start_git)
+            patch.setattr(argocd_files, "argocd_objects", parse)
+            assert novacron(fleet, "synth", "--check").returncode == 0
+        return start_git.call_count, parse.call_count
+
+    (few_processes, few_parses), (processes, parses) = work(1), work(8)
+    assert processes - few_processes == 2 * 7
+    assert parses == few_parses
