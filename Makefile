@@ -253,7 +253,7 @@ e2e-recovery: $(ENV) ## Test the backup and restore of a region with a real Vele
 
 .PHONY: bench-synth
 bench-synth: $(ENV) ## Benchmark the generator against helm, kustomize and cdk8s in TypeScript
-	$(BIN)/python tools/build.py kubectl helm
+	$(BIN)/python tools/build.py kubectl helm kubeconform
 	$(BIN)/python -m bench.synth --write $(BENCH_OPTIONS)
 
 .PHONY: bench-review

@@ -24,7 +24,7 @@ from charts_py.validation.schemas.catalog import Catalog, minor_version
 from charts_py.validation.schemas.structural import GroupVersionKind, SchemaError, schemas_from_crd
 
 ROOT: Final = Path(__file__).parents[1]
-_SCHEMA_LOCATION: Final = "{{.Group}}/{{.ResourceKind}}_{{.ResourceAPIVersion}}.json"
+SCHEMA_LOCATION: Final = "{{.Group}}/{{.ResourceKind}}_{{.ResourceAPIVersion}}.json"
 """The path template by which kubeconform finds a schema. `GroupVersionKind.schema_path` produces such
 paths.
 """
@@ -66,7 +66,7 @@ def find_invalid_files(
         program = os.environ.get("NOVACRON_KUBECONFORM") or str(ROOT / TOOLS / "kubeconform")
         command = [program, "-strict", "-summary", "-output", "json", "-n", "2"]
         result = subprocess.run(
-            [*command, "-schema-location", f"{directory}/{_SCHEMA_LOCATION}", *paths],
+            [*command, "-schema-location", f"{directory}/{SCHEMA_LOCATION}", *paths],
             capture_output=True,
             text=True,
             check=False,

@@ -49,7 +49,7 @@ def _parts(options: argparse.Namespace) -> dict[str, _Part]:
 def _measure(benchmark: Benchmark, options: argparse.Namespace) -> Iterator[str]:
     if options.quick:
         options.write, options.runs = False, 1
-    for tool in ("kubectl", "helm"):
+    for tool in ("kubectl", "helm", "kubeconform"):
         find_toolchain(tool)
     install_cdk8s()
     tool_versions = {
@@ -96,6 +96,8 @@ _NOTES: Final = f"""\
 - The other tools read the objects that NovaCron generated, and only serialize them again. Helm's templates
   have no logic, and it validates nothing. Kustomize rejects duplicate objects, so each name has its region
   appended. Kustomize is omitted from the sizes at which it takes minutes or exceeds the time limit.
+- In the case with kubeconform, it reads Helm's output from a pipe, and checks it against NovaCron's schemas
+  in a local directory. It checks no references and no semantics.
 - The user's app is `examples/fleet_app/fleet/app`: one patch, a cdk8s-plus CronJob and a local Helm chart. It
   adds 7 objects to each region. When its output is new, a second process builds it again to verify that it is
   deterministic.

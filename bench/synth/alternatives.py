@@ -15,7 +15,9 @@ import yaml
 from bench.measure import build_argv
 from charts_py.charts.nodejs import node_executable, npm_command
 from charts_py.contract import names
+from charts_py.fleet.read import read_fleet
 from tests.harness.toolchain import BINARIES, CHECKOUT
+from tools.run_kubeconform import SCHEMA_LOCATION, write_schemas
 
 Objects = dict[str, list[dict[str, Any]]]
 """Keyed by cluster: `<environment>-<region>`, `<environment>-federation` or `argocd`."""
@@ -23,6 +25,7 @@ Objects = dict[str, list[dict[str, Any]]]
 HELM_BRACES: Final = '{{ "{{" }}'
 HELM_PER_OBJECT: Final = "helm template, a file per object"
 HELM_PER_CLUSTER: Final = "helm template, a file per cluster"
+HELM_VALIDATED: Final = "helm template with kubeconform, a file per object"
 _HELM: Final = "{tools}/helm template bench {folder}"
 _CHART: Final = "apiVersion: v2\nname: bench\nversion: 1.0.0\n"
 MODULES: Final = CHECKOUT / ".novacron" / "bench" / "cdk8s-ts"
@@ -60,6 +63,14 @@ def all_objects(objects: Objects) -> list[dict[str, Any]]:
 def _write_chart_per_object(objects: Objects, directory: Path) -> None:
     _write_objects(all_objects(objects), directory / "templates", HELM_BRACES)
     (directory / "Chart.yaml").write_text(_CHART)
+
+
+def _write_chart_and_schemas(objects: Objects, directory: Path) -> None:
+    """Write the schemas that NovaCron uses next to the chart, so that kubeconform downloads none."""
+    _write_chart_per_object(objects, directory / "chart")
+    (directory / "schemas").mkdir()
+    kubernetes = read_fleet(CHECKOUT / "fleet")[0].regions[0].kubernetes
+    write_schemas(directory / "schemas", all_objects(objects), kubernetes)
 
 
 def _write_chart_per_cluster(objects: Objects, directory: Path) -> None:
@@ -115,7 +126,13 @@ class Alternative(NamedTuple):
     """The largest fleet that the tool finishes within the default time limit."""
 
     def command(self, directory: Path) -> list[str]:
-        return build_argv(self.command_template, tools=BINARIES, node=node_executable(), folder=directory)
+        return build_argv(
+            self.command_template,
+            tools=BINARIES,
+            node=node_executable(),
+            folder=directory,
+            schemas=directory / "schemas" / SCHEMA_LOCATION,
+        )
 
 
 ALTERNATIVES: Final = (
@@ -140,6 +157,13 @@ ALTERNATIVES: Final = (
         "{node} {folder}/main.ts {folder}/objects.json {folder}/dist",
     ),
 )
+
+VALIDATING_ALTERNATIVE: Final = Alternative(
+    HELM_VALIDATED,
+    _write_chart_and_schemas,
+    f"{_HELM}/chart | {{tools}}/kubeconform -strict -summary -schema-location {{schemas}}",
+)
+"""Like `novacron synth`, it generates and validates. It prints a summary instead of the objects."""
 
 
 def install_cdk8s() -> None:

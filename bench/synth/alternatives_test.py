@@ -4,7 +4,15 @@ from pathlib import Path
 
 import pytest
 
-from bench.synth.alternatives import ALTERNATIVES, Objects, all_objects, install_cdk8s, parse, read_tree
+from bench.synth.alternatives import (
+    ALTERNATIVES,
+    VALIDATING_ALTERNATIVE,
+    Objects,
+    all_objects,
+    install_cdk8s,
+    parse,
+    read_tree,
+)
 from tests.harness.toolchain import BINARIES, CHECKOUT
 
 
@@ -43,3 +51,16 @@ def test_every_alternative_tool_generates_the_same_objects(
     written = [result.stdout, *(file.read_text() for file in directory.glob("dist/*.yaml"))]
     generated = {json.dumps(each, sort_keys=True) for text in written for each in parse(text)}
     assert generated == {json.dumps(each, sort_keys=True) for each in all_objects(objects)}
+
+
+@pytest.mark.long(seconds=5)
+@pytest.mark.validator
+def test_kubeconform_checks_every_object_that_helm_renders(objects: Objects, tmp_path: Path) -> None:
+    directory = tmp_path / VALIDATING_ALTERNATIVE.name
+    VALIDATING_ALTERNATIVE.write_input(objects, directory)
+    command = VALIDATING_ALTERNATIVE.command(directory)
+
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert f"Valid: {len(all_objects(objects))}, Invalid: 0, Errors: 0, Skipped: 0" in result.stdout

@@ -10,7 +10,15 @@ from typing import Final
 
 from bench.measure import Run, progress
 from bench.synth import fleet, watch
-from bench.synth.alternatives import ALTERNATIVES, HELM_PER_CLUSTER, HELM_PER_OBJECT, all_objects, read_tree
+from bench.synth.alternatives import (
+    ALTERNATIVES,
+    HELM_PER_CLUSTER,
+    HELM_PER_OBJECT,
+    HELM_VALIDATED,
+    VALIDATING_ALTERNATIVE,
+    all_objects,
+    read_tree,
+)
 from bench.synth.headlines import Headlines, Row
 from bench.synth.runner import CURRENT, Results, Runner, peak_mb, results_table, wall_s
 from bench.verdict import Section, Verdict
@@ -47,12 +55,12 @@ def measure(runner: Runner, directory: Path, regions: int, limit_s: float) -> tu
         _APP_UNCHANGED: with_app.synth,
     }
     once: dict[str, Callable[[], Run]] = {}
-    for tool in ALTERNATIVES:
+    for tool in (VALIDATING_ALTERNATIVE, *ALTERNATIVES):
         if regions > tool.max_regions:
             continue
         tool.write_input(objects, directory / tool.name)
         command = tool.command(directory / tool.name)
-        if tool.name in (HELM_PER_OBJECT, HELM_PER_CLUSTER):
+        if tool.name in (HELM_PER_OBJECT, HELM_PER_CLUSTER, HELM_VALIDATED):
             repeated[tool.name] = partial(runner.run, command)
         else:
             once[tool.name] = partial(runner.run, command, limit_s)
@@ -139,6 +147,7 @@ def _headlines(regions: int, results: Results) -> Headlines:
     )
     page = [
         (f"`helm template`, {size}", "", helm_times),
+        (f"`helm template` with kubeconform, {size}", "", f"{seconds(HELM_VALIDATED)} (a file per object)"),
         helm_row(f"`novacron synth`, {size}, nothing changed", _UNCHANGED),
         helm_row(f"`novacron synth`, {size} with a user's app, nothing changed", _APP_UNCHANGED),
     ]
