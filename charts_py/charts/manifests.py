@@ -243,6 +243,8 @@ class HelmCall(msgspec.Struct, frozen=True, rename="camel"):
     namespace: str
     values: dict[str, Any]
     flags: tuple[str, ...]
+    repeats_keys: bool
+    """Whether a mapping in the output has a key twice."""
     kubernetes: str = ""
     """The region's version, which synth adds."""
 

@@ -5,6 +5,7 @@ import pytest
 import yaml
 
 from charts_py.charts.manifests import ManifestError, Manifests, RenderError, render
+from charts_py.inputs.text import MAX_FILE_BYTES
 
 VALUES = {
     "largest": 2**63 - 1,
@@ -62,6 +63,13 @@ def test_included_dates_and_times_stay_strings(tmp_path: Path):
 def test_included_yaml_with_a_syntax_error_is_refused(tmp_path: Path):
     (tmp_path / "a.yaml").write_text(f"{yaml.safe_dump(HEAD)}spec: [1, 2\n")
     with pytest.raises(RuntimeError, match=r"a\.yaml is not valid YAML: .* line 7"):
+        cdk8s.Include(extended_chart(), "thing", url=str(tmp_path / "a.yaml"))
+
+
+def test_included_file_over_the_size_limit_is_refused(tmp_path: Path):
+    with (tmp_path / "a.yaml").open("wb") as file:
+        file.truncate(MAX_FILE_BYTES + 1)
+    with pytest.raises(RuntimeError, match=rf"a\.yaml is larger than {MAX_FILE_BYTES >> 20} MiB"):
         cdk8s.Include(extended_chart(), "thing", url=str(tmp_path / "a.yaml"))
 
 

@@ -6,6 +6,7 @@ from typing import NamedTuple
 import pytest
 
 from charts_py.renderers.conftest import cache_directory, tools
+from charts_py.renderers.sandbox import Sandbox
 from tests.argocd_repository.manifests import ManifestRepository, application
 from tests.fakes.source_server import serve_sources
 from tests.in_process_cli import novacron_output
@@ -182,6 +183,26 @@ def test_edit_has_the_same_risks_in_a_fleet_and_in_a_directory(tmp_path_factory,
             assert rating.startswith("danger") or len(risks) == 1
         else:
             assert not risks
+
+
+def test_synth_renders_a_release_without_a_suspect_only_in_the_app(tmp_path, monkeypatch):
+    fleet = fleet_with_chart(tmp_path)
+    commands = []
+    monkeypatch.setattr(Sandbox, "run", lambda self, command, *_: commands.append(command) or b"")
+
+    assert not synthesize(fleet, values={"logLevel": "debug"})
+    assert commands == []
+
+
+def test_suspect_that_the_check_cannot_render_gets_a_warning_about_its_release(tmp_path):
+    fleet = fleet_with_chart(tmp_path)
+    fleet.write(
+        {"charts/web/templates/guard.yaml": '{{ if not .Release.IsUpgrade }}{{ fail "no" }}{{ end }}'}
+    )
+
+    warnings = synthesize(fleet, values={"logLevl": "debug"}, helm_flags=["--is-upgrade"])
+
+    assert "shop/web: its values were not checked" in warnings["warning value-unused"]
 
 
 def test_values_file_of_a_release_is_checked(tmp_path):

@@ -36,7 +36,8 @@ def helm_warnings(root: Path, calls: Sequence[HelmCall], waivers: Sequence[Waive
     tree = working_tree(git_root)
     cache = Cache(fetch=True, pinned_only=True)
     with Repository(git_root, tree, cache=cache, masks_random_values=True) as repository:
-        changes, unchecked = [], []
+        changes = []
+        failures: dict[str, NotRenderedError] = {}
         for call in calls:
             if not (call.values or _value_files(call)):
                 continue
@@ -44,15 +45,15 @@ def helm_warnings(root: Path, calls: Sequence[HelmCall], waivers: Sequence[Waive
             try:
                 _check_flags(call)
                 source = SourceVersion(repository, _request(call, root, git_root))
-                changes.append(_as_new_source(source, name))
+                changes.append(_as_new_source(source, name, repeats_keys=call.repeats_keys))
             except NotRenderedError as error:
-                # The app has rendered the chart, so this is a limit of the check.
-                problem = f"its values were not checked ({error.reason.rstrip('.')})"
-                risk = Finding(RiskRule.VALUE_UNUSED, problem, "check them yourself, and waive this warning")
-                unchecked.append(UnusedInput(name, risk))
+                failures.setdefault(name, error)
         unused = find_unused_inputs(changes)
 
-    releases = {each.file for each in changes} | {each.file for each in unchecked}
+    for change, failure in unused.failures:
+        failures.setdefault(change.file, failure)
+    unchecked = [UnusedInput(name, _not_checked(failure)) for name, failure in failures.items()]
+    releases = {each.file for each in changes} | failures.keys()
     warnings = []
     for file, risk in (*unused.confirmed, *unchecked):
         if find_waiver(waivers, risk.rule, file, today=utc_today()):
@@ -61,7 +62,13 @@ def helm_warnings(root: Path, calls: Sequence[HelmCall], waivers: Sequence[Waive
         path = APP if file in releases else os.path.relpath(git_root / file, root.resolve())
         problem = risk.problem if path == file else f"{file}: {risk.problem}"
         warnings.append(replace(risk, problem=problem).in_file(path))
-    return [*warnings, *map(synth_warning, unused.notes)]
+    return [*warnings, *map(synth_warning, replace(unused, failures=[]).notes)]
+
+
+def _not_checked(error: NotRenderedError) -> Finding:
+    # The app has rendered the chart, so this is a limit of the check.
+    problem = f"its values were not checked ({error.reason.rstrip('.')})"
+    return Finding(RiskRule.VALUE_UNUSED, problem, "check them yourself, and waive this warning")
 
 
 def _check_flags(call: HelmCall) -> None:
@@ -70,7 +77,7 @@ def _check_flags(call: HelmCall) -> None:
             raise NotRenderedError(f"the check does not support {flag}", "")
 
 
-def _as_new_source(new: SourceVersion, name: str) -> SourceChange:
+def _as_new_source(new: SourceVersion, name: str, *, repeats_keys: bool) -> SourceChange:
     """Describe a change that adds all of the release's values, but not the chart's defaults."""
     repository = new.repository
     base = repository.with_files({file.path: b"{}" for file in repository.value_files(new.source)})
@@ -78,7 +85,8 @@ def _as_new_source(new: SourceVersion, name: str) -> SourceChange:
     # The name counts as an input, so that a value of several regions needs an effect in only one.
     inputs = repository.find_inputs(new.request).paths | {name}
     change = SourceChange(old=None, new=new, base=base, file=name, inputs=inputs, is_confidential=True)
-    return change.with_output(None, repository.render(new.request))
+    # The output of a new source is needed only to name its repeated keys.
+    return change.with_output(None, repository.render(new.request)) if repeats_keys else change
 
 
 def _value_files(call: HelmCall) -> list[str]:

@@ -35,13 +35,16 @@ class UnusedInput(NamedTuple):
 @dataclass
 class UnusedInputs:
     confirmed: list[UnusedInput] = field(default_factory=list)
-    unchecked: int = 0
+    failures: list[tuple[SourceChange, NotRenderedError]] = field(default_factory=list)
+    over_limit: int = 0
+    """The number of candidates that were left after `MAX_CONFIRMATIONS`."""
 
     @property
     def notes(self) -> list[str]:
-        if not self.unchecked:
+        unchecked = len(self.failures) + self.over_limit
+        if not unchecked:
             return []
-        left = pluralize(self.unchecked, "candidate")
+        left = pluralize(unchecked, "candidate")
         return [
             f"The search for unused Helm values and patches ended with {left} left. It skips those that it "
             f"cannot render, and stops after {MAX_CONFIRMATIONS} checks."
@@ -52,25 +55,28 @@ def find_unused_inputs(changes: Sequence[SourceChange]) -> UnusedInputs:
     result = UnusedInputs()
     remaining = MAX_CONFIRMATIONS
     for suspects in _suspects_by_input(changes, result):
-        for suspect in suspects:
+        for change, suspect in suspects:
             if suspect.confirm is None:
                 continue
             if not remaining:
-                result.unchecked += 1
+                result.over_limit += 1
                 break
             remaining -= 1
             try:
                 if not suspect.confirm():
                     break
-            except NotRenderedError:
-                result.unchecked += 1
+            except NotRenderedError as error:
+                result.failures.append((change, error))
                 break
         else:
-            result.confirmed.append(UnusedInput(suspects[0].file, suspects[0].risk))
+            _, first = suspects[0]
+            result.confirmed.append(UnusedInput(first.file, first.risk))
     return result
 
 
-def _suspects_by_input(changes: Sequence[SourceChange], result: UnusedInputs) -> Iterator[list[Suspect]]:
+def _suspects_by_input(
+    changes: Sequence[SourceChange], result: UnusedInputs
+) -> Iterator[list[tuple[SourceChange, Suspect]]]:
     """Yield the suspects that must all be confirmed. An input of a shared file needs only one user."""
     values = UnreadValues()
     groups: dict[tuple[str, str], dict[SourceChange, Suspect]] = {}
@@ -79,12 +85,13 @@ def _suspects_by_input(changes: Sequence[SourceChange], result: UnusedInputs) ->
             try:
                 for suspect in find(change):
                     groups.setdefault((suspect.file, suspect.subject), {})[change] = suspect
-            except NotRenderedError:
-                result.unchecked += 1
+            except NotRenderedError as error:
+                result.failures.append((change, error))
 
     for (file, _), group in groups.items():
-        suspects = list(group.values())
-        if suspects[0].is_independent:
+        suspects = list(group.items())
+        _, first = suspects[0]
+        if first.is_independent:
             yield suspects[:1]
         elif all(change in group for change in changes if change.shares(file)):
-            yield suspects[:_SAMPLE_SIZE] if suspects[0].risk.rule is RiskRule.VALUE_UNUSED else suspects
+            yield suspects[:_SAMPLE_SIZE] if first.risk.rule is RiskRule.VALUE_UNUSED else suspects

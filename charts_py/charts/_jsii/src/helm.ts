@@ -4,6 +4,7 @@ import { IConstruct } from 'constructs';
 import { readBy } from './values';
 
 declare const require: any;
+declare const process: any;
 
 /** For each RegionApp, the producer of its cluster's `{version, apis}`. Most apps never need it. */
 export const CLUSTERS = new WeakMap<IConstruct, IAnyProducer>();
@@ -57,6 +58,9 @@ function servedApis(spec: any): string[] {
 /** The properties of each `Helm`, as the app passed them. */
 export const HELM_PROPS = new WeakMap<object, HelmProps>();
 
+/** The releases whose output has a mapping with a repeated key. */
+export const REPEATS_KEYS = new WeakSet<object>();
+
 /** Returns whether a new release of a remote chart would change the output. A range such as `1.x` would. */
 export function isUnpinned(release: IConstruct): boolean {
   const props = HELM_PROPS.get(release);
@@ -73,8 +77,12 @@ export function isUnpinned(release: IConstruct): boolean {
 /** Long enough to download a chart. cdk8s itself would wait forever. */
 const TIMEOUT_SECONDS = 300;
 
-export function withDeadline(spawn: (limits: object) => any): any {
-  const result = spawn({ timeout: TIMEOUT_SECONDS * 1000, killSignal: 'SIGKILL' });
+/** As in `renderers/sandbox.py`: Helm runs only briefly, so most of its garbage collection is wasted. */
+const GO_SETTINGS = { GOGC: '400', GOMEMLIMIT: '1GiB' };
+
+export function withLimits(spawn: (limits: object) => any): any {
+  const env = { ...GO_SETTINGS, ...process.env };
+  const result = spawn({ env, timeout: TIMEOUT_SECONDS * 1000, killSignal: 'SIGKILL' });
   if (result.error?.code === 'ETIMEDOUT') {
     throw new Error(`helm did not finish within ${TIMEOUT_SECONDS} seconds. Check that the chart's repository is reachable`);
   }
@@ -100,6 +108,7 @@ export function helmCalls(app: IConstruct): object[] {
       namespace: namespaceOf(release, props),
       values: props.values ?? {},
       flags: props.helmFlags ?? [],
+      repeatsKeys: REPEATS_KEYS.has(release),
     };
   });
 }

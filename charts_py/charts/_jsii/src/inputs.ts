@@ -1,7 +1,7 @@
 /** How `Include` and `Helm` read their input: without changing values, and once per run. */
 import { Yaml } from 'cdk8s';
 import { IConstruct } from 'constructs';
-import { HELM_PROPS, withDeadline, withDefaults, withoutPullReport, withoutValues } from './helm';
+import { HELM_PROPS, REPEATS_KEYS, withDefaults, withLimits, withoutPullReport, withoutValues } from './helm';
 import { isAnyAppExtended, isInExtendedApp } from './scope';
 import { ESCAPE } from './values';
 
@@ -10,10 +10,18 @@ declare const process: any;
 const fs = require('fs');
 const requireFromCdk8s = require('module').createRequire(require.resolve('cdk8s'));
 
+/** The size limit of a manifest file, as in `inputs/text.py`. Parsing needs many times that much memory. */
+const MAX_FILE_MIB = 32;
+
+interface Parsed {
+  readonly values: any[];
+  readonly repeatsKeys: boolean;
+}
+
 /** The state of one `novacron synth`, which builds the same app for many regions. */
 interface Run {
   readonly helmResults: Map<string, unknown>;
-  readonly documents: Map<string, any[]>;
+  readonly documents: Map<string, Parsed>;
 }
 let run: Run | undefined;
 
@@ -28,7 +36,7 @@ export function endRun(directory: string): void {
 }
 
 /** Parses YAML as kubectl does: dates and times such as 22:30 are strings, and integers keep every digit. */
-function parseDocuments(text: string, file: string): any[] {
+function parseDocuments(text: string, file: string): Parsed {
   const yaml = requireFromCdk8s('yaml');
   const documents = yaml.parseAllDocuments(text, {
     version: '1.1',
@@ -36,11 +44,15 @@ function parseDocuments(text: string, file: string): any[] {
     uniqueKeys: false,
     customTags: (tags: any[]) => tags.filter((tag) => tag.format !== 'TIME' && !tag.tag.endsWith(':timestamp')),
   });
-  return documents.map((document: any) => {
+  let repeatsKeys = false;
+  const values = documents.map((document: any) => {
     if (document.errors.length > 0) {
       throw new Error(`${file} is not valid YAML: ${document.errors[0].message.split(':\n')[0]}`);
     }
     yaml.visit(document, {
+      Map(_: unknown, node: any): void {
+        repeatsKeys ||= new Set(node.items.map((pair: any) => String(pair.key))).size < node.items.length;
+      },
       Scalar(role: unknown, node: any): void {
         const isInteger = typeof node.value === 'bigint';
         if (role !== 'key' && (isInteger || Number.isFinite(node.value))) {
@@ -52,6 +64,14 @@ function parseDocuments(text: string, file: string): any[] {
     });
     return document.toJSON();
   }).filter((value: any) => value != null && (typeof value !== 'object' || Object.keys(value).length > 0));
+  return { values, repeatsKeys };
+}
+
+function readLimited(file: string): string {
+  if (fs.statSync(file).size > MAX_FILE_MIB * 2 ** 20) {
+    throw new Error(`${file} is larger than ${MAX_FILE_MIB} MiB. Split it into smaller files`);
+  }
+  return fs.readFileSync(file, 'utf8');
 }
 
 function cached<T>(cache: Map<string, T> | undefined, key: string, compute: () => T): T {
@@ -62,6 +82,9 @@ function cached<T>(cache: Map<string, T> | undefined, key: string, compute: () =
 
 /** While an `Include` or a `Helm` is being constructed: whether its app uses NovaCron's constructs. */
 let isExtendedInput: boolean | undefined;
+
+/** Whether the file that was read last repeats a key. For a `Helm`, that file is its output. */
+let lastRepeatsKeys = false;
 
 /** cdk8s never deletes the temporary directory that holds the values and the output of a Helm release. */
 function withoutTemporaryFiles(create: () => object): object {
@@ -94,6 +117,9 @@ function intercept(module: string, name: string, withProps: (scope: IConstruct, 
         const construct = name === 'Helm' && isExtendedInput ? withoutTemporaryFiles(create) : create();
         if (name === 'Helm') {
           HELM_PROPS.set(construct, props);
+          if (isExtendedInput && lastRepeatsKeys) {
+            REPEATS_KEYS.add(construct);
+          }
         }
         return construct;
       } catch (error: any) {
@@ -116,8 +142,10 @@ export function extendInputs(): void {
     if (!isExtended || /^https?:/.test(url)) {
       return load(url);
     }
-    const text = fs.readFileSync(url, 'utf8');
-    return cached(run?.documents, text, () => parseDocuments(text, url));
+    const text = readLimited(url);
+    const parsed = cached(run?.documents, text, () => parseDocuments(text, url));
+    lastRepeatsKeys = parsed.repeatsKeys;
+    return parsed.values;
   };
 
   const processes = requireFromCdk8s('./_child_process')._child_process;
@@ -126,6 +154,6 @@ export function extendInputs(): void {
     const spawn = (limits: object) => spawnSync(program, args, { ...options, ...limits });
     // The values are in a new temporary file each time, so the key holds the content of files.
     const key = args.map((arg) => fs.existsSync(arg) && fs.statSync(arg).isFile() ? fs.readFileSync(arg, 'base64') : arg);
-    return cached(run?.helmResults, JSON.stringify([program, key]), () => withoutPullReport(isExtendedInput ? withDeadline(spawn) : spawn({})));
+    return cached(run?.helmResults, JSON.stringify([program, key]), () => withoutPullReport(isExtendedInput ? withLimits(spawn) : spawn({})));
   };
 }
