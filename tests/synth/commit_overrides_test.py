@@ -171,15 +171,16 @@ def test_only_a_commit_of_the_remote_branch_counts_as_merged(tmp_path, revision)
         return git(root, "rev-parse", "HEAD").strip()
 
     fleet = create(tmp_path)
+    fleet.write("generated/lab/README", "")
     merged = commit(fleet.root)
     root = clone(fleet).root
     local = commit(root)
-    assert "is not merged" in commit_problem(root, revision, "fleet", local)
+    assert "is not merged" in commit_problem(root, revision, "generated/lab", local)
 
     git(root, "checkout", "--quiet", "--detach")
     git(root, "branch", "-D", "main")
-    assert "is not merged" in commit_problem(root, revision, "fleet", local)
-    assert commit_problem(root, revision, "fleet", merged) is None
+    assert "is not merged" in commit_problem(root, revision, "generated/lab", local)
+    assert commit_problem(root, revision, "generated/lab", merged) is None
     assert "has no directory generated" in commit_problem(root, revision, "generated", merged)
 
 
