@@ -181,7 +181,7 @@ def test_only_a_commit_of_the_remote_branch_counts_as_merged(tmp_path, revision)
     git(root, "branch", "-D", "main")
     assert "is not merged" in commit_problem(root, revision, "generated/lab", local)
     assert commit_problem(root, revision, "generated/lab", merged) is None
-    assert "has no directory generated" in commit_problem(root, revision, "generated", merged)
+    assert "has no directory generated/live" in commit_problem(root, revision, "generated/live", merged)
 
 
 def test_invalid_override_does_not_block_another_environment(tmp_path):
