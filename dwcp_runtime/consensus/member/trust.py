@@ -30,7 +30,11 @@ OLD_CA_GRACE_SECONDS: Final = 3600.0
 """How long a replaced CA stays trusted. Kubernetes delivers new files to all pods within a few minutes."""
 
 ROLLOUT_SECONDS: Final = 900.0
-"""The time from the start of a certificate's validity until all members have it, or one of the same kind."""
+"""The time from the start of a certificate's validity until all members have it, or one of the same kind.
+
+A member that starts with a younger certificate, as in every new region, restarts its etcd once at this age.
+It then accepts only the region's own members as peers. The members restart one at a time.
+"""
 
 _OLD_CA_SEPARATOR: Final = b"\n# Replaced at once by those above, and trusted for a while:\n"
 """In the bundle, this line precedes the CAs that are no longer in `ca.crt`."""
