@@ -18,6 +18,7 @@ from charts_py.charts.manifests import (
     preview,
     replace_manifests,
 )
+from charts_py.charts.user_workloads import kind_of, namespace_of, objects_in
 from charts_py.contract.exposure import Exposure
 from charts_py.contract.manifest import Manifest, ObjectId, object_id
 from charts_py.contract.region import Region
@@ -65,7 +66,7 @@ def expose(
 ) -> Route:
     issuer = _public_issuer(region, host)
     service = _service_of(construct)
-    namespace = service.metadata.namespace or service.chart.namespace
+    namespace = namespace_of(service)
     if not namespace:
         raise ValueError(f"{service.node.path} has no namespace. Set one on the Service or on its chart")
     exposure = Exposure(namespace=namespace, host=host, path=path)
@@ -96,8 +97,7 @@ def expose(
 
 
 def _service_of(construct: constructs.IConstruct) -> cdk8s.ApiObject:
-    objects = map(cdk8s.ApiObject.of, filter(cdk8s.ApiObject.is_api_object, construct.node.find_all()))
-    services = [each for each in objects if (each.api_version, each.kind) == ("v1", "Service")]
+    services = [each for each in objects_in(construct) if kind_of(each) == "Service"]
     if not services:
         raise ValueError(f"{construct.node.path} has no Service. Pass the Service of your pods")
     if len(services) > 1:

@@ -32,7 +32,7 @@ def workload_of(construct: constructs.IConstruct) -> cdk8s.ApiObject:
     if own is not None and _has_pods(own):
         return _template_owner(own)
 
-    workloads = [each for each in _objects(construct) if kind_of(each) in WORKLOAD_KINDS]
+    workloads = [each for each in objects_in(construct) if kind_of(each) in WORKLOAD_KINDS]
     if len(workloads) == 1:
         return _template_owner(workloads[0])
     if not workloads:
@@ -67,7 +67,7 @@ def _has_pods(target: cdk8s.ApiObject) -> bool:
     return bool(mapping(manifest, *template_path(ObjectId.of(manifest)), "spec"))
 
 
-def _objects(scope: constructs.IConstruct) -> list[cdk8s.ApiObject]:
+def objects_in(scope: constructs.IConstruct) -> list[cdk8s.ApiObject]:
     return [cdk8s.ApiObject.of(each) for each in scope.node.find_all() if cdk8s.ApiObject.is_api_object(each)]
 
 
@@ -78,7 +78,7 @@ def _template_owner(workload: cdk8s.ApiObject) -> cdk8s.ApiObject:
     owner = template_owner(rollout, _current(workload))
     if owner == rollout:
         return workload
-    for each in _objects(workload.chart):
+    for each in objects_in(workload.chart):
         if object_id(kind_of(each), namespace_of(each), each.name) == owner:
             return each
     raise ValueError(f"{rollout} uses the pod template of {owner}. Add that object to the chart first")

@@ -34,6 +34,11 @@ def test_upgrade_deletes_nothing_restarts_only_etcd_and_widens_no_access(upgrade
     assert_no_unreported_access(upgrade)
 
 
+def test_upgrade_announces_that_a_gateway_without_hosts_loses_its_load_balancer(upgrade):
+    gateway = "Application.argoproj.io argocd/novacron-lab-lab-4-istio-gateway"
+    assert upgrade.dangers(gateway) == {"load-balancer-replaced"}
+
+
 def test_upgrade_keeps_the_kept_grant_and_leaves_the_revoked_role_disabled(upgrade):
     grants = "generated/lab/lab-2/core/app/reports/grants.txt"
     assert b"\nkept " in upgrade.before[grants] and b"\nrevoked " in upgrade.before[grants]
