@@ -9,6 +9,7 @@ import pytest
 from charts_py import Manifests, RegionApp, final_objects
 from charts_py.contract import names
 from charts_py.contract.accessors import walk_mappings
+from charts_py.contract.exposure import is_platform_half
 from tests.fakes.exposed_fleet import HOST, default_deny, team_objects
 from tests.harness.kubectl import CommandError
 from tests.harness.processes import Supervisor
@@ -56,19 +57,23 @@ def test_istiod_injects_sidecars_and_rejects_nothing_in_region(supervisor, path)
             assert re.search(r'stream_?idle_?timeout": *"90s"', mesh.proxy_configuration(proxy), re.I)
 
 
+def is_of_team(manifest):
+    return manifest["metadata"].get("namespace") in ("blog", "cart", "wiki") or is_platform_half(manifest)
+
+
 @pytest.mark.long(seconds=30)
 def test_gateway_routes_each_path_of_an_exposed_host_to_its_team(supervisor):
     app = RegionApp(PRODUCTION)
-    for team, path in (("blog", "/"), ("shop", "/shop"), ("wiki", "/wiki")):
+    for team, path in (("blog", "/"), ("cart", "/cart"), ("wiki", "/wiki")):
         objects = Manifests(cdk8s.Chart(app, team), "objects", [*team_objects(team), *default_deny(team)])
         objects.object("Deployment").add_json_patch(cdk8s.JsonPatch.replace("/metadata/name", team))
         route = app.core.mesh.expose(objects, host=HOST, path=path)
     # The claim of /wiki is kept, and its release no longer has the route.
     removed = route.virtual_service.name
-    objects = [each for each in final_objects(app) if each["metadata"]["name"] != removed]
+    added = [each for each in final_objects(app) if is_of_team(each) and each["metadata"]["name"] != removed]
 
     mesh = start_mesh(supervisor, PRODUCTION)
-    pods = mesh.load(objects)
+    pods = mesh.load([*generated_objects(PRODUCTION), *added])
     with mesh.simulated_proxies(pods.values()):
         assert mesh.rejections() == []
         configuration = json.loads(mesh.proxy_configuration(f"{GATEWAY}.{names.ISTIO_NAMESPACE}"))
@@ -81,8 +86,8 @@ def test_gateway_routes_each_path_of_an_exposed_host_to_its_team(supervisor):
         (each["match"].get("path") or each["match"]["prefix"], each["route"]["cluster"])
         for each in secure["routes"]
     ]
-    shop, blog = (f"outbound|80||web.{team}.svc.cluster.local" for team in ("shop", "blog"))
-    assert routes == [("/shop", shop), ("/shop/", shop), ("/", blog)]
+    cart, blog = (f"outbound|80||web.{team}.svc.cluster.local" for team in ("cart", "blog"))
+    assert routes == [("/cart", cart), ("/cart/", cart), ("/", blog)]
 
 
 @pytest.mark.long(seconds=20)
