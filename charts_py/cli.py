@@ -18,7 +18,7 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.synth import streams
 
 COMMAND_GROUPS: Final = {
-    "daily work": ("synth", "diff", "explain", "release", "status", "override"),
+    "daily work": ("synth", "diff", "explain", "release", "status", "approve", "override"),
     "set up a fleet": ("init", "doctor", "connect", "secrets", "images", "audit-policy"),
     "validate manifests": ("validate", "dry-run", "rules", "schemas", "ci", "code-quality"),
     "operate a region": ("leftovers", "restore", "host"),

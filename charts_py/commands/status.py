@@ -22,6 +22,7 @@ from charts_py.hub.files import HubFiles, read_hub_files
 from charts_py.hub.identity import require_own_hub
 from charts_py.hub.layer_releases import with_releases
 from charts_py.hub.override_history import OverrideHistory
+from charts_py.hub.pending_changes import PendingChanges
 from charts_py.hub.progress import Goal, Rollout, find_rollouts
 from charts_py.hub.remedies import outdated_branch
 from charts_py.hub.rollback_status import RollbackStatus
@@ -79,9 +80,12 @@ def run(arguments: argparse.Namespace) -> int:
         former = require_own_hub(arguments.root, files, live, kubectl.context)
         read_all = partial(_read_rollouts, files, OverrideHistory(arguments.root, files), goal)
         rollbacks = RollbackStatus(arguments.root, files.fleet, arguments.context)
+        changes = PendingChanges(arguments.root, arguments.context)
 
         def inspect(all_rollouts: list[Rollout]) -> list[Rollout]:
-            selected = select(all_rollouts, selection, goal)
+            selected = [
+                changes.with_change(each, all_rollouts) for each in select(all_rollouts, selection, goal)
+            ]
             return inspector.poll([rollbacks.with_exposures(rollout) for rollout in selected])
 
         rollouts = read_all(live)
@@ -113,7 +117,7 @@ def run(arguments: argparse.Namespace) -> int:
         notices = inspector.notices(rollouts, deadline)
         rollouts = inspector.finish(with_releases(arguments.root, rollouts), deadline)
 
-    for warning in (*notices, *rollbacks.warnings(rollouts)):
+    for warning in (*notices, *rollbacks.warnings(rollouts), *changes.problems.values()):
         print_diagnostic(f"warning: {_line(warning)}")
         warnings.append(warning)
     is_complete = _print_report(
@@ -149,7 +153,8 @@ def _print_report(
     else:
         summary = _summary(goal, selection, skipped, is_waiting=bool(waiting), is_reliable=is_reliable)
         overrides = report.override_lines(rollouts, now)
-        print_output("\n".join([report.region_table(rollouts), "", *overrides, *waiting, summary]).rstrip())
+        details = [*overrides, *waiting, *report.approval_lines(rollouts)]
+        print_output("\n".join([report.region_table(rollouts), "", *details, summary]).rstrip())
     return is_complete
 
 

@@ -57,7 +57,8 @@ class LiveApplication(ArgoApplication):
 
     @property
     def exists(self) -> bool:
-        return bool(text(self.manifest, "metadata", "uid"))
+        """False for the placeholder that holds the approval of a first release."""
+        return bool(text(self.manifest, "metadata", "uid") and self.target)
 
     @property
     def region(self) -> str:

@@ -12,10 +12,12 @@ from datetime import datetime
 from typing import NamedTuple
 
 from charts_py.contract import labels, names
+from charts_py.contract.accessors import text
 from charts_py.contract.argocd import order
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 from charts_py.hub.application import LiveApplication, RolloutBlocker
+from charts_py.hub.approval import PendingChange
 from charts_py.hub.override_status import Override, find_overrides
 from charts_py.hub.reachability import with_reachability
 from charts_py.hub.rollbacks import Exposure
@@ -57,6 +59,8 @@ class Rollout:
     exposures: Sequence[Exposure] = ()
     rollback_command: str | None = None
     """The command that rolls back the regions in `exposures`."""
+    change: PendingChange | None = None
+    """The change that needs an approval, until the first wave has it."""
 
 
 def find_rollouts(
@@ -76,22 +80,21 @@ def find_rollouts(
     by_name = {each.name: each for each in with_reachability(applications, now)}
     lost = {name for name, application in by_name.items() if application.is_lost}
 
-    rollouts = []
+    rollouts = {}
     for identity, members in sorted(group_by(by_name.values(), _rollout_id).items()):
         regions = [each for each in members if each.region]
         regions.sort(key=lambda each: each.wave)
         parent = next((each for each in members if not each.region), None)
         if identity.layer == names.ADD_ONS:
             parent = by_name.get(names.argocd_application(names.ADD_ONS))
-        rollout = Rollout(
+        rollouts[identity] = Rollout(
             identity=identity,
             regions=regions,
             parent=parent,
             overrides=find_overrides(regions, parent, has_mutating_policies=has_mutating_policies),
             skipped=[region for region in regions if _is_skipped(region, goal)],
         )
-        rollouts.append(replace(rollout, obstacle=_obstacle(rollout, lost, now, goal)))
-    return rollouts
+    return [replace(each, obstacle=_obstacle(each, rollouts, lost, now, goal)) for each in rollouts.values()]
 
 
 def _rollout_id(application: LiveApplication) -> RolloutId:
@@ -113,12 +116,14 @@ def _is_skipped(region: LiveApplication, goal: Goal | None) -> bool:
     return goal is None or not goal.is_contained_in(commit)
 
 
-def _obstacle(rollout: Rollout, lost: set[str], now: datetime, goal: Goal | None) -> RolloutBlocker | None:
+def _obstacle(
+    rollout: Rollout, rollouts: Mapping[RolloutId, Rollout], lost: set[str], now: datetime, goal: Goal | None
+) -> RolloutBlocker | None:
     parent = rollout.parent
     if parent and (obstacle := parent.comparison_obstacle() or commit_obstacle(parent, goal)):
         return obstacle
 
-    if obstacle := _override_obstacle(rollout) or _region_obstacle(rollout, now, goal):
+    if obstacle := _override_obstacle(rollout) or _region_obstacle(rollout, rollouts, now, goal):
         if parent and obstacle.since is None and parent.status("operationState", "phase") == "Running":
             return replace(obstacle, since=parent.status("operationState", "startedAt"))
         return obstacle
@@ -142,7 +147,9 @@ def _override_obstacle(rollout: Rollout) -> RolloutBlocker | None:
     return None
 
 
-def _region_obstacle(rollout: Rollout, now: datetime, goal: Goal | None) -> RolloutBlocker | None:
+def _region_obstacle(
+    rollout: Rollout, rollouts: Mapping[RolloutId, Rollout], now: datetime, goal: Goal | None
+) -> RolloutBlocker | None:
     parent = rollout.parent
     finished: list[LiveApplication] = []
     for region in rollout.regions:
@@ -154,8 +161,12 @@ def _region_obstacle(rollout: Rollout, now: datetime, goal: Goal | None) -> Roll
         if region.override and not parent:
             return region.waiting("Argo CD has not removed its override yet")
         if parent and _awaits_source(region, parent, goal):
+            earlier_regions = order.earlier_regions(region.manifest)
+            after = text(region.generated or region.manifest, "metadata", "labels", labels.AFTER)
+            earlier = rollouts.get(RolloutId(after, rollout.identity.layer)) if after else None
             return (
-                _soak_obstacle(region, finished, now)
+                (_environment_obstacle(earlier, now) if earlier else None)
+                or _soak_obstacle([each for each in finished if each.region in earlier_regions], now)
                 or parent.sync_obstacle()
                 or region.waiting("it has not received the commit yet")
             )
@@ -190,14 +201,32 @@ def commit_obstacle(application: LiveApplication, goal: Goal | None) -> RolloutB
     )
 
 
-def _soak_obstacle(
-    region: LiveApplication, finished: list[LiveApplication], now: datetime
-) -> RolloutBlocker | None:
-    earlier_regions = order.earlier_regions(region.manifest)
+def _environment_obstacle(earlier: Rollout, now: datetime) -> RolloutBlocker | None:
+    """Return why the earlier environment has not proved its newest release."""
+    pending = earlier.parent.unsynced_objects if earlier.parent else set()
+    regions = [region for region in earlier.regions if not region.is_lost]
+    obstacles = [
+        *(
+            each.waiting("it is under an override")
+            for each in regions
+            if each.desired_override or each.override
+        ),
+        *(
+            each.waiting("it has not received the commit yet") if each.name in pending else each.obstacle()
+            for each in regions
+        ),
+        _soak_obstacle(regions, now),
+    ]
+    if obstacle := next(filter(None, obstacles), None):
+        return replace(obstacle, reason=f"{earlier.identity.environment} comes first, and {obstacle.reason}")
+    return None
+
+
+def _soak_obstacle(finished: Sequence[LiveApplication], now: datetime) -> RolloutBlocker | None:
     soaking = {}
     for earlier in finished:
         end = order.soak_end(earlier.manifest)
-        if earlier.region in earlier_regions and end is not None and end > now:
+        if end is not None and end > now:
             soaking[end] = earlier
     if not soaking:
         return None

@@ -76,3 +76,21 @@ def test_healthy_add_on_is_awaited_until_the_root_has_updated_it(pending):
     root = parent(NEW, *pending, name="novacron-add-ons", part="add-ons")
     del root["metadata"]["labels"][labels.ENVIRONMENT]
     assert bool(rollout(root, region("west", "1.2.3", part="add-ons")).obstacle) == bool(pending)
+
+
+@pytest.mark.parametrize(
+    ("staging", "reason"),
+    [
+        (region("test", health={"status": "Degraded"}), "its objects are Degraded"),
+        (region("test", annotations={labels.OVERRIDE: NEW}), "it is under an override"),
+        (region("test", annotations={labels.SOAK: "600s"}), "it soaks until 2030-01-01T00:10:00Z"),
+        (region("test", annotations={labels.IGNORE_HEALTH: "true"}, health={"status": "Degraded"}), None),
+    ],
+)
+def test_first_wave_names_what_it_awaits_in_the_earlier_environment(staging, reason):
+    staging["metadata"]["labels"][labels.ENVIRONMENT] = "earlier"
+    first = region("west", OLD)
+    first["metadata"]["labels"][labels.AFTER] = "earlier"
+    obstacle = rollout(parent(NEW, "west"), first, staging).obstacle
+    assert obstacle.application == ("test" if reason else "rollout")
+    assert reason is None or obstacle.reason.startswith(f"earlier comes first, and {reason}")

@@ -10,6 +10,7 @@ from typing import Any, Final
 from charts_py.contract import labels
 from charts_py.contract.program.wording import align_columns, short_duration
 from charts_py.hub.application import LiveApplication, RolloutBlocker
+from charts_py.hub.approval import PendingChange
 from charts_py.hub.commits import COMMIT
 from charts_py.hub.diagnosis.result import Diagnosis
 from charts_py.hub.layer_history import FETCH_ADVICE
@@ -18,6 +19,7 @@ from charts_py.hub.progress import Rollout
 from charts_py.hub.reachability import connection_error
 
 _MAX_CAUSES: Final = 8
+_MAX_OBJECTS: Final = 20
 _UNRESOLVED: Final = "*"
 
 _OVERRIDE_STATES: Final = {
@@ -37,6 +39,7 @@ def to_json(rollout: Rollout, now: datetime) -> dict[str, Any]:
         "skipped_regions": list(dict.fromkeys(region.region for region in rollout.skipped)),
         "affected_regions": [exposure.to_json() for exposure in rollout.exposures],
         "rollback_command": rollout.rollback_command,
+        "approval": rollout.change.to_json() if rollout.change else None,
     }
 
 
@@ -119,6 +122,30 @@ def override_lines(rollouts: Sequence[Rollout], now: datetime) -> list[str]:
         if rollout.rollback_command:
             lines.append(f"  To roll back there too, run: {rollout.rollback_command}")
     return lines
+
+
+def approval_lines(rollouts: Sequence[Rollout]) -> list[str]:
+    """Return an entry for each change that needs an approval, even if it also waits for something else."""
+    entries = []
+    for rollout in rollouts:
+        if (change := rollout.change) is None:
+            continue
+        subject = f"{_name(rollout)}: change {change.id} (commit {change.commit[:8]})"
+        if change.is_approved:
+            entries.append(f"{subject} is approved.")
+        else:
+            heading = f"{subject} has needed an approval since {change.since}."
+            entries.append(
+                "\n".join([heading, *object_lines(change), f"  To approve it, run: {change.command}"])
+            )
+    return entries
+
+
+def object_lines(change: PendingChange, limit: int | None = _MAX_OBJECTS) -> list[str]:
+    lines = [f"  {identity}: {effect}" for identity, effect in change.objects.items()]
+    if limit is not None and lines[limit:]:
+        return [*lines[:limit], f"  --json lists {len(lines) - limit} more."]
+    return lines or ["  It changes no object."]
 
 
 def _age_seconds(start: Start, now: datetime) -> int:

@@ -8,7 +8,7 @@ from typing import Final
 from charts_py.contract.program.poller import Poller
 from charts_py.contract.program.user_error import UserError
 from charts_py.hub.progress import Rollout
-from charts_py.hub.report import waiting_lines
+from charts_py.hub.report import approval_lines, waiting_lines
 from charts_py.synth.streams import print_diagnostic
 
 POLL_SECONDS: Final = 3
@@ -32,6 +32,7 @@ def wait_for_rollouts(read: Callable[[], list[Rollout]], timeout_seconds: int) -
             lines = [f"warning: {error}"]
         if not lines or poller.is_expired:
             break
+        lines += approval_lines(rollouts)
         for line in lines:
             if line not in printed:
                 print_diagnostic(line)
