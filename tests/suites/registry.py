@@ -118,6 +118,12 @@ SCENARIOS = [
         seconds=200,
         covers=[*ARGOCD, "charts_py/commands/connect.py", "charts_py/hub"],
     ),
+    scenario(
+        "environments",
+        "environments_scenario:run_environments",
+        seconds=300,
+        covers=[*ARGOCD, "charts_py/commands/approve.py", "charts_py/hub"],
+    ),
     scenario("team-settings", "team_settings_scenario:run_team_settings", seconds=400, covers=[*ARGOCD]),
     scenario(
         "shared-cluster",
