@@ -42,6 +42,7 @@ nav:
       - Deploy:
           - guides/install-argocd.md
           - guides/argocd.md
+          - guides/environment-order.md
           - guides/contexts.md
           - guides/rollout-status.md
           - guides/migrate-applications.md
