@@ -91,7 +91,7 @@ class _AppConnections:
         root.node.add_validation(self)
 
     def validate(self) -> list[str]:
-        # cdk8s validates the whole app again for each chart.
+        # cdk8s can validate the whole app again for each chart.
         synthesis = current_synthesis()
         if synthesis is not None and synthesis is self._updated_for:
             return []

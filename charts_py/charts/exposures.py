@@ -155,7 +155,7 @@ class _RegionExposures:
         replace_manifests(self._hosts[host], objects)
 
     def validate(self) -> list[str]:
-        # cdk8s validates the whole app again for each chart.
+        # cdk8s can validate the whole app again for each chart.
         synthesis = current_synthesis()
         if synthesis is not None and synthesis is self._updated_for:
             return []

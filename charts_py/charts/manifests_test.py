@@ -8,7 +8,14 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from charts_py.charts.manifests import ManifestError, Manifests, MissingObjectError, RenderError, render
+from charts_py.charts.manifests import (
+    ManifestError,
+    Manifests,
+    MissingObjectError,
+    RenderError,
+    render,
+    synthesize,
+)
 from charts_py.contract.manifest import Manifest
 
 
@@ -165,6 +172,30 @@ def test_failed_validation_is_a_render_error() -> None:
     Manifests(chart, "part", [config_map()]).node.add_validation(FailingValidation())
     with pytest.raises(RenderError, match=r"\[chart/part\] needs an owner"):
         render(chart)
+
+
+def test_app_is_validated_again_only_after_a_validation_has_added_a_construct() -> None:
+    app, calls = cdk8s.App(), list[str]()
+
+    @jsii.implements(constructs.IValidation)
+    class Counting:
+        def __init__(self, name: str) -> None:
+            self.name = name
+
+        def validate(self) -> list[str]:
+            calls.append(self.name)
+            if len(calls) == 1:
+                constructs.Construct(app, "late").node.add_validation(Counting("late"))
+            return []
+
+    app.node.add_validation(Counting("app"))
+    names = [f"team-{number}" for number in range(10)]
+    for name in names:
+        namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+        Manifests(cdk8s.Chart(app, name), "objects", [namespace])
+
+    assert [each.manifest["metadata"]["name"] for each in synthesize(app)] == names
+    assert calls == ["app", "app", "late"]
 
 
 def test_failed_patch_does_not_print_the_object() -> None:

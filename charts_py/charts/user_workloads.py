@@ -129,7 +129,7 @@ class _Injections:
         self._updated_for: object | None = None
 
     def validate(self) -> list[str]:
-        # cdk8s validates the whole app again for each chart.
+        # cdk8s can validate the whole app again for each chart.
         synthesis = current_synthesis()
         if synthesis is not None and synthesis is self._updated_for:
             return []

@@ -106,17 +106,47 @@ export function dependencies(app: IConstruct): [IConstruct, IConstruct][] {
 
 /** Calls `toJson()` on each chart, which runs the validations, and pairs the results with their objects. */
 function synthesizeCharts(charts: Chart[]): Row[] {
-  return charts.flatMap((chart) => {
+  return withoutRepeatedValidation(() => charts.flatMap((chart) => {
     const results = readBy('json', () => chart.toJson());
-    const all = chart.node.findAll();
-    const hasDependencies = all.some((each) => each.node.dependencies.length > 0);
-    const objects = (hasDependencies ? new DependencyGraph(chart.node).topology() : all)
-      .filter((each): each is ApiObject => ApiObject.isApiObject(each) && each.chart === chart);
+    const objects = objectsOf(chart);
     if (objects.length !== results.length) {
       throw new Error(`${chart.node.path}: cdk8s synthesized ${results.length} of ${objects.length} objects`);
     }
     return objects.map((object, index) => row(object, results[index]));
-  });
+  }));
+}
+
+/** Returns a chart's own objects in the order of cdk8s. */
+function objectsOf(chart: Chart): ApiObject[] {
+  const all = chart.node.findAll();
+  const hasDependencies = all.some((each) => each.node.dependencies.length > 0);
+  return (hasDependencies ? new DependencyGraph(chart.node).topology() : all)
+    .filter((each): each is ApiObject => ApiObject.isApiObject(each) && each.chart === chart);
+}
+
+/** cdk8s validates the whole app for each chart, which takes quadratic time. */
+function withoutRepeatedValidation(action: () => Row[]): Row[] {
+  const app: any = App;
+  const original = app._synthChart;
+  const validated = new Set<IConstruct>();
+  app._synthChart = (chart: Chart) => {
+    const { root } = chart.node;
+    if (validated.has(root)) {
+      return objectsOf(chart).map((object) => object.toJson());
+    }
+    const known = new Set(root.node.findAll());
+    const results = original.call(App, chart);
+    // A validation can add constructs, which the next chart must validate.
+    if (root.node.findAll().every((construct) => known.has(construct))) {
+      validated.add(root);
+    }
+    return results;
+  };
+  try {
+    return action();
+  } finally {
+    app._synthChart = original;
+  }
 }
 
 const GUARDED = new WeakSet<App>();
