@@ -206,12 +206,11 @@ def working_tree(root: Path, ignored_paths: Iterable[str] = ()) -> Tree:
     if path_checks.exists(root / ".git"):
         listed = git_paths(root, "ls-files", "--cached", "--others", "--exclude-standard")
     else:
-        files = [
-            path
-            for path in path_checks.rglob(root, "*")
-            if path_checks.is_symlink(path) or not path_checks.is_dir(path)
-        ]
-        listed = [path.relative_to(root).as_posix() for path in files]
+        listed = []
+        for parent, directories, files in path_checks.walk(root):
+            directory = Path(parent).relative_to(root).as_posix()
+            linked = [name for name in directories if path_checks.is_symlink(Path(parent, name))]
+            listed += [f"{directory}/{name}".removeprefix("./") for name in (*linked, *files)]
     modes = {}
     for path in (*listed, *ignored_paths):
         with suppress(FileNotFoundError, NotADirectoryError):  # The file was deleted.
