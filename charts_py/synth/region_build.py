@@ -100,6 +100,7 @@ def _build_with_app(
             second_build.start()  # The output of a new region is always new.
 
         with user_app(root) as app:
+            second_build.note_loaded()
             for region in regions:
                 builds[region.path] = builder.region(region, app)
                 # Output that equals the last run's is known to be reproducible.

@@ -33,7 +33,10 @@ _SMALL_HEAP: Final = "--max-semi-space-size=8"
 """Limits the MiB that Node.js uses for new objects, because both processes need their memory at once."""
 
 _DELAY_SECONDS: Final = 1.0
-"""The least time between the two builds of a region, so that a timestamp in whole seconds differs."""
+"""The least time between the two runs of a step, so that a timestamp in whole seconds differs.
+
+Loading the app is one step, and building a region is another.
+"""
 
 _STOP_TIMEOUT_SECONDS: Final = 2.0
 
@@ -50,11 +53,17 @@ class SecondBuild(contextlib.ExitStack):
         self._environment = _process_environment()  # The app will change `sys.path`.
         self._process: subprocess.Popen[bytes] | None = None
         self._delay = _DELAY_SECONDS
+        self._loaded_at = 0.0
+
+    def note_loaded(self) -> None:
+        """Report that the first build has loaded the app. Call this before the first request."""
+        self._loaded_at = time.monotonic()
 
     def request(self, region: Region) -> None:
         """Queue a region whose first build has finished."""
         self.start()
-        self._send({"region": region.path, "not_before": time.monotonic() + self._delay})
+        load_at, build_at = self._loaded_at + self._delay, time.monotonic() + self._delay
+        self._send({"region": region.path, "load_at": load_at, "build_at": build_at})
 
     def end_requests(self) -> None:
         """Report that the first build has finished. Call this before a fork, which would inherit the pipe."""

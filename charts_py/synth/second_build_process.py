@@ -17,7 +17,6 @@ from collections import deque
 from pathlib import Path
 from typing import Any, Final
 
-from charts_py.contract.region import Region
 from charts_py.fleet.python_region import mark_valid
 from charts_py.synth.app_error import AppError
 from charts_py.synth.determinism import AppObjects, app_objects
@@ -72,23 +71,23 @@ def _build(file: Path, messages: _Messages) -> dict[str, AppObjects]:
     root, regions = pickle.loads(file.read_bytes())
     by_path = {region.path: mark_valid(region) for region in regions}
 
-    def next_region() -> Region | None:
-        request = messages.receive()
-        if request is None:
-            return None
-        time.sleep(max(0.0, request["not_before"] - time.monotonic()))
-        return by_path[request["region"]]
-
-    region = next_region()  # The app may read the clock while it loads, so the first delay comes before that.
-    if region is None:
+    request = messages.receive()
+    if request is None:
         return {}
 
     results = {}
+    _sleep_until(request["load_at"])  # The app may read the clock while it loads.
     with user_app(root) as app:
-        while region is not None:
+        while request is not None:
+            _sleep_until(request["build_at"])
+            region = by_path[request["region"]]
             results[region.path] = app_objects(app.run(region).objects)
-            region = next_region()
+            request = messages.receive()
     return results
+
+
+def _sleep_until(moment: float) -> None:
+    time.sleep(max(0.0, moment - time.monotonic()))
 
 
 def _main() -> None:

@@ -63,6 +63,16 @@ def test_timestamp_is_found_even_if_the_second_build_has_caught_up(tmp_path):
 
 
 @pytest.mark.long(seconds=10)
+def test_timestamp_from_loading_the_app_is_found(tmp_path):
+    """The second process is ready long before the first has loaded the app."""
+    fleet = fleet_with(tmp_path, "return loaded")
+    loading = "if not is_second: time.sleep(6 - time.time() % 1)\nloaded = int(time.time())\n"
+    fleet.change("fleet/app/main.py", "def value(", f"{loading}def value(")
+    findings = json.loads(novacron_output(fleet, "synth", "--json", code=1))["findings"]
+    assert [finding["rule"] for finding in findings] == ["app-not-deterministic"] * 2
+
+
+@pytest.mark.long(seconds=10)
 @pytest.mark.parametrize(
     ("statement", "message"),
     [
