@@ -41,8 +41,9 @@ from charts_py.synth.overrides import Overrides
 from charts_py.synth.parallelism import region_processes
 from charts_py.synth.pinned_backups import with_pinned_namespaces
 from charts_py.synth.progress import Progress
-from charts_py.synth.region_build import RegionResult
+from charts_py.synth.region_build import RegionResult, determinism_findings
 from charts_py.synth.removals import Removals, find_removals, refuse_stranded_objects
+from charts_py.synth.second_build import SecondBuild
 from charts_py.synth.session import BuildSession
 from charts_py.synth.shared_clusters import built_neighbors, with_neighbors
 from charts_py.validation.checks import standbys, synced_objects, waivers
@@ -125,8 +126,23 @@ def build_tree(
     regions = session.regions(environments)
     scope = f"{pluralize(len(regions), 'region')} and the Argo CD files"
     progress.phase("build and validate", len(regions) + 1, scope)
+    with SecondBuild(session.root, regions) as second_build:
+        return _build_tree(
+            environments, regions, session, second_build, today, progress, committed, overrides
+        )
 
-    results = session.build_regions(regions, progress)
+
+def _build_tree(
+    environments: Sequence[Environment],
+    regions: Sequence[Region],
+    session: BuildSession,
+    second_build: SecondBuild,
+    today: datetime.date,
+    progress: Progress,
+    committed: Committed,
+    overrides: Overrides,
+) -> Tree:
+    results = session.build_regions(regions, progress, second_build)
     builds = {path: result.built for path, result in results.items()}
     findings_by_cluster = _findings_with_neighbors(regions, results, session)
 
@@ -176,6 +192,10 @@ def build_tree(
     findings_by_cluster[ARGOCD] = argocd.findings
     session.units = {**_region_files(fleet, removals), ARGOCD: argocd.files}
     progress.advance(ARGOCD)
+
+    # This comes last, so that the steps above run while the second build does.
+    for finding in determinism_findings(second_build, builds):
+        findings_by_cluster[finding.cluster].append(finding)
 
     unwaived = waivers.unwaived_findings(environments, findings_by_cluster, today)
     helm_calls = {repr(call): call for build in builds.values() for call in build.helm_calls}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Generator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -48,13 +48,15 @@ def build_regions(
     root: Path,
     progress: Progress,
     memo: Memo,
+    second_build: SecondBuild,
 ) -> dict[str, RegionResult]:
     """Build and validate any of a fleet's regions, and return the results by `Region.path`.
 
-    `get_builder` loads cdk8s in the process that calls it. Raises AppError if the user's app fails.
+    `get_builder` loads cdk8s in the process that calls it. Regions whose app has new output are passed to
+    `second_build`, and `determinism_findings` returns the outcome. Raises AppError if the user's app fails.
     """
     if path_checks.is_file(root / APP):
-        return _build_with_app(regions, get_builder(), schemas, root, progress, memo)
+        return _build_with_app(regions, get_builder(), schemas, root, progress, memo, second_build)
     results = {}
     with contextlib.closing(_build_without_app(regions, get_builder, schemas, memo)) as completed:
         for region, result in zip(regions, completed, strict=True):
@@ -88,33 +90,34 @@ def _build_with_app(
     root: Path,
     progress: Progress,
     memo: Memo,
+    second_build: SecondBuild,
 ) -> dict[str, RegionResult]:
     """Run the app in this process and in order, because it may keep state. Workers only validate."""
-    # These modules load cdk8s.
-    from charts_py.synth.determinism import differences
-    from charts_py.synth.user_app import user_app
+    from charts_py.synth.user_app import user_app  # This loads cdk8s.
+
+    if not all(path_checks.is_dir(root / GENERATED / region.path) for region in regions):
+        second_build.start()  # The output of a new region is always new.
 
     builds: dict[str, BuildResult] = {}
-    with SecondBuild(root, regions) as second_build:
-        if not all(path_checks.is_dir(root / GENERATED / region.path) for region in regions):
-            second_build.start()  # The output of a new region is always new.
+    with user_app(root) as app:
+        second_build.note_loaded()
+        for region in regions:
+            builds[region.path] = builder.region(region, app)
+            # Output that equals the last run's is known to be reproducible.
+            if not _app_files_unchanged(root / GENERATED / region.path, builds[region.path]):
+                second_build.request(region)
+            progress.advance(region.path)
+    second_build.end_requests()
+    return _validate_with_app(regions, builds, builder, schemas, memo)
 
-        with user_app(root) as app:
-            second_build.note_loaded()
-            for region in regions:
-                builds[region.path] = builder.region(region, app)
-                # Output that equals the last run's is known to be reproducible.
-                if not _app_files_unchanged(root / GENERATED / region.path, builds[region.path]):
-                    second_build.request(region)
-                progress.advance(region.path)
-        second_build.end_requests()
 
-        results = _validate_with_app(regions, builds, builder, schemas, memo)
+def determinism_findings(second_build: SecondBuild, builds: Mapping[str, BuildResult]) -> Iterator[Finding]:
+    """Wait for the second build, and yield its differences. Raises UserError if it has failed."""
+    for path, second_objects in second_build.results().items():
+        from charts_py.synth.determinism import differences  # This loads cdk8s.
 
-        for path, second_objects in second_build.results().items():
-            for finding in differences(path, builds[path].app_objects, second_objects):
-                results[path].findings.append(with_app_cause(finding, builds[path].sources))
-    return results
+        for finding in differences(path, builds[path].app_objects, second_objects):
+            yield with_app_cause(finding, builds[path].sources)
 
 
 def _validate_with_app(

@@ -16,6 +16,7 @@ from charts_py.resources.argocd import argocd
 from charts_py.synth.progress import Progress
 from charts_py.synth.region_build import RegionResult, build_regions
 from charts_py.synth.regions import prepare_region
+from charts_py.synth.second_build import SecondBuild
 from charts_py.validation.checks import registry
 from charts_py.validation.checks.argocd_view import Files
 from charts_py.validation.checks.memo import Memo
@@ -55,8 +56,12 @@ class BuildSession:
             regions += [prepare_region(region, self.schemas) for region in environment.regions]
         return regions
 
-    def build_regions(self, regions: Sequence[Region], progress: Progress) -> Mapping[str, RegionResult]:
-        return build_regions(regions, lambda: self.builder, self.schemas, self.root, progress, self.memo)
+    def build_regions(
+        self, regions: Sequence[Region], progress: Progress, second_build: SecondBuild
+    ) -> Mapping[str, RegionResult]:
+        return build_regions(
+            regions, lambda: self.builder, self.schemas, self.root, progress, self.memo, second_build
+        )
 
     def build_argocd(self, manifests: argocd.Files, release_programs: Mapping[str, str]) -> BuildResult:
         return self.builder.argocd(manifests, release_programs)

@@ -13,6 +13,7 @@ from charts_py.fleet.read import read_fleet
 from charts_py.resources.argocd import argocd
 from charts_py.synth.progress import Progress
 from charts_py.synth.region_build import RegionResult, region_findings
+from charts_py.synth.second_build import SecondBuild
 from charts_py.synth.session import BuildSession
 from charts_py.validation.checks.argocd_view import Files, index_directories
 from charts_py.validation.checks.registry import argocd_instances
@@ -59,16 +60,19 @@ class ResidentSession(BuildSession):
         """Do the work of the next run that needs no app. cdk8s must be loaded."""
         regions = self.regions(read_fleet(self.root / "fleet"))
         if not (self.root / APP).is_file():
-            self.build_regions(regions, Progress())
+            with SecondBuild(self.root, regions) as second_build:
+                self.build_regions(regions, Progress(), second_build)
             return
         for region in regions[:_WARM_UP_REGIONS]:
             region_findings(region, self.builder.region(region, None), self.schemas, self.memo)
 
-    def build_regions(self, regions: Sequence[Region], progress: Progress) -> Mapping[str, RegionResult]:
+    def build_regions(
+        self, regions: Sequence[Region], progress: Progress, second_build: SecondBuild
+    ) -> Mapping[str, RegionResult]:
         if (self.root / APP).is_file():
             self._has_run_app = True
             self.built = len(regions)
-            return super().build_regions(regions, progress)
+            return super().build_regions(regions, progress, second_build)
         # Unlike `==`, the text distinguishes 1 from 1.0 and true, and keeps the order of keys.
         keys = {region.path: repr(region) for region in regions}
         kept = {path: entry for path, entry in self._results.items() if keys.get(path) == entry[0]}
@@ -79,7 +83,7 @@ class ResidentSession(BuildSession):
         outdated = [region for region in regions if region.path not in kept]
         self.built = len(outdated)
         try:
-            results = super().build_regions(outdated, progress) if outdated else {}
+            results = super().build_regions(outdated, progress, second_build) if outdated else {}
         finally:
             self._has_run_app = (self.root / APP).is_file()  # The user may just have added it.
         for path, result in results.items():
