@@ -14,6 +14,7 @@ from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.workload_kinds import FINISHING, WORKLOAD_KINDS
 
 EXCLUDES_ANNOTATION: Final = "backup.velero.io/backup-volumes-excludes"
+_OWNER_KINDS: Final = frozenset(kind.partition(".")[0] for kind in ("PersistentVolumeClaim", *WORKLOAD_KINDS))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -68,9 +69,15 @@ class DeclaredClaim:
         return self.exclusion in (Exclusion.BY_LABEL, Exclusion.BY_PODS)
 
 
+def volume_owners(manifests: Iterable[Manifest]) -> list[tuple[ObjectId, Manifest]]:
+    """Return the objects that can declare or mount a volume. Testing the kind first skips most others."""
+    candidates = (each for each in manifests if text(each, "kind") in _OWNER_KINDS)
+    return [(identity, each) for each in candidates if (identity := identify(each))]
+
+
 def declared_claims(manifests: Iterable[Manifest]) -> list[DeclaredClaim]:
     """Return the claims of these objects, except the ephemeral ones, whose data ends with their pod."""
-    objects = [(identity, each) for each in manifests if (identity := identify(each))]
+    objects = volume_owners(manifests)
     uses = group_by((use for each in objects for use in _claim_uses(*each)), lambda use: use[0])
     mounts = {key: [mount for _, mount in group] for key, group in uses.items()}
 

@@ -12,8 +12,12 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Any, Final
 
 from charts_py.contract import labels, names
-from charts_py.contract.accessors import identify, mapping, mappings, text
-from charts_py.contract.backup_coverage.declared import declared_claims, excluded_ephemeral_volumes
+from charts_py.contract.accessors import mapping, mappings, text
+from charts_py.contract.backup_coverage.declared import (
+    declared_claims,
+    excluded_ephemeral_volumes,
+    volume_owners,
+)
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.resources.admission import forbid_unless, match_writes, validating_policy
 from charts_py.resources.backup.locations import API_VERSION
@@ -129,10 +133,9 @@ def _excluded_claims(manifests: Sequence[Manifest]) -> Iterator[tuple[str, str]]
         is_template = claim.manifest is not None and qualified_kind(claim.owner) == "StatefulSet.apps"
         yield claim.owner.namespace, f"{claim.name}-{_pod_names(claim.owner)}" if is_template else claim.name
 
-    for manifest in manifests:
-        if owner := identify(manifest):
-            for volume in excluded_ephemeral_volumes(owner, manifest):
-                yield owner.namespace, f"{_pod_names(owner)}-{text(volume, 'name')}"
+    for owner, manifest in volume_owners(manifests):
+        for volume in excluded_ephemeral_volumes(owner, manifest):
+            yield owner.namespace, f"{_pod_names(owner)}-{text(volume, 'name')}"
 
 
 def _pod_names(owner: ObjectId) -> str:

@@ -78,7 +78,7 @@ def delegated_namespaces(identity: ObjectId, manifest: Manifest) -> Iterator[str
 
 
 def is_generated_schedule(manifest: Manifest) -> bool:
-    identity = identify(manifest)
+    identity = identify(manifest) if manifest.get("kind") == "Schedule" else None
     if identity is None or qualified_kind(identity) != "Schedule.velero.io":
         return False
     return identity.namespace == names.VELERO_NAMESPACE and identity.name in names.BACKUP_SCHEDULES
