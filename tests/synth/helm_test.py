@@ -4,12 +4,14 @@ import shutil
 import subprocess
 import sys
 from dataclasses import replace
+from unittest.mock import Mock
 
 import cdk8s
 import pytest
 import yaml
 
 from charts_py import Region, RegionApp, check, render, settings
+from charts_py.validation.schemas import served_apis
 from tests.repository import ROOT
 
 pytestmark = pytest.mark.long(seconds=2)
@@ -115,3 +117,14 @@ check(app)
 """
     result = subprocess.run([sys.executable, "-c", script], cwd=tmp_path, capture_output=True, text=True)
     assert result.returncode == 0, result.stderr
+
+
+def test_releases_of_one_app_share_the_list_of_served_apis(release, monkeypatch):
+    listing = Mock(wraps=served_apis.served_apis)
+    monkeypatch.setattr(served_apis, "served_apis", listing)
+    app = RegionApp(REGION)
+
+    first, second = (release(app, "--skip-crds", name=name)["ConfigMap"]["data"] for name in ("shop", "blog"))
+
+    assert first == second
+    assert listing.call_count == 1

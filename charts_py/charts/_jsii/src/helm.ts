@@ -12,7 +12,7 @@ export const CLUSTERS = new WeakMap<IConstruct, IAnyProducer>();
 export function withDefaults(scope: IConstruct, props: HelmProps): HelmProps {
   // Without `--namespace`, Helm uses the current kubeconfig context, which differs between computers.
   const namespace = namespaceOf(scope, props);
-  const cluster = CLUSTERS.get(scope.node.root)?.produce();
+  const cluster = clusterOf(scope.node.root);
   if (cluster === undefined) {
     return { ...props, namespace };
   }
@@ -27,6 +27,16 @@ export function withDefaults(scope: IConstruct, props: HelmProps): HelmProps {
     '--skip-tests',
   ];
   return { ...props, namespace, helmFlags: [...flags, ...userFlags] };
+}
+
+const PRODUCED = new WeakMap<IConstruct, any>();
+
+/** Asks Python once for each app, because the answer lists hundreds of APIs. */
+function clusterOf(app: IConstruct): any {
+  if (PRODUCED.get(app) === undefined) {
+    PRODUCED.set(app, CLUSTERS.get(app)?.produce());
+  }
+  return PRODUCED.get(app);
 }
 
 function namespaceOf(scope: IConstruct, props: HelmProps): string {

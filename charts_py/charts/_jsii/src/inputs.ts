@@ -153,7 +153,8 @@ export function extendInputs(): void {
   processes.spawnSync = (program: string, args: string[], options: object) => {
     const spawn = (limits: object) => spawnSync(program, args, { ...options, ...limits });
     // The values are in a new temporary file each time, so the key holds the content of files.
-    const key = args.map((arg) => fs.existsSync(arg) && fs.statSync(arg).isFile() ? fs.readFileSync(arg, 'base64') : arg);
+    const isFile = (arg: string) => !arg.startsWith('--') && fs.existsSync(arg) && fs.statSync(arg).isFile();
+    const key = args.map((arg) => isFile(arg) ? fs.readFileSync(arg, 'base64') : arg);
     return cached(run?.helmResults, JSON.stringify([program, key]), () => withoutPullReport(isExtendedInput ? withLimits(spawn) : spawn({})));
   };
 }
