@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from charts_py.contract.finding import Cause, Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.image_reference import Image
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import GENERATED
 from charts_py.fleet.check import FleetSource
@@ -23,7 +23,7 @@ from charts_py.resources.team_images import container_images
 class _RegionContents(NamedTuple):
     """A region's custom manifests and generated files, each by namespace."""
 
-    manifests: Mapping[str, list[Manifest]]
+    manifests: Mapping[str, list[Mapping[str, Any]]]
     files: Mapping[str, list[bytes]]
 
 
@@ -63,7 +63,7 @@ def _group_by_namespace(region: Region, generated: Mapping[str, bytes]) -> _Regi
 
 
 def _discarded_tags(
-    file: ImageFile, source: FleetSource, region: Region, manifests: Sequence[Manifest]
+    file: ImageFile, source: FleetSource, region: Region, manifests: Sequence[Mapping[str, Any]]
 ) -> Iterator[Finding]:
     """Report the tags in custom manifests that the file replaces.
 
