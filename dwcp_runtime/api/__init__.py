@@ -21,4 +21,8 @@ Most routes get their data from the region's replica store, through `replica_sto
 
 To add a route, register a handler with `Routes.add`, which also adds it to the OpenAPI document. The path
 also needs an entry in `http_paths.API_ROUTES`, which says who may call it and whether it is long-running.
+
+To add a route, add its path to `API_ROUTES` in `charts_py/contract/access/http_paths.py`, and register a
+handler with `Routes.add`. The handler's docstring becomes its documentation. A column in the web UI needs a
+heading in `serving/browser/index.html` and a cell in `page.js`.
 """

@@ -34,4 +34,7 @@ an error is worth a retry.
 
 `kube` contains the Kubernetes client, the informer, the work queue and leader election. `delivery` is a
 separate process, built from the same pieces, that deploys regions without Git and Argo CD.
+
+A new Kubernetes API call needs its permission in `operator/`, `vms/` or `backup/` of `charts_py/resources/`,
+and a test in `tests/operator/`.
 """

@@ -7,4 +7,12 @@
 
 The modules at this level are shared by both sides. Start reading at `send/__init__.py`, which follows one
 block through a transfer.
+
+Specify each addition to the protocol in `docs/development/wire-protocol.md`:
+
+- A frame is a `@frame` class in `wire/frames.py`, with an unused number and a new capability (`needs=`).
+  Allow it in `wire/connection_role.py`, and in `SINGLE_FILE` for `dwcp get`. Send it only if it was
+  negotiated, and add an example to `tests/fakes/frame_examples.py`.
+- A block codec gets its number in `dwcp_runtime/encoding/encoded.py`. Add its capability to `Capability`,
+  `SINGLE_FILE` and `CODEC_CAPABILITIES`, allow it in `BlockHeader`, and enable it in `send/session.py`.
 """

@@ -1,4 +1,9 @@
-"""Compute independent results in forked worker processes, with the outcome of a plain loop."""
+"""Compute independent results in forked worker processes, with the outcome of a plain loop.
+
+`ProcessPoolExecutor` does not suit this job. On Python 3.11, its workers skip `atexit` handlers, so jsii
+would not stop their Node.js. One killed worker fails all pending work, and each task's input must be
+picklable. Here, the parent process computes too, and redoes the items of a failed worker.
+"""
 
 from __future__ import annotations
 
