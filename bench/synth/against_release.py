@@ -12,7 +12,7 @@ from bench.measure import MeasureError, Run, progress, run_interleaved
 from bench.release import RELEASE, export_release
 from bench.synth import fleet
 from bench.synth.comparison import EXAMPLE_REGIONS
-from bench.synth.headlines import Headlines, Row
+from bench.synth.headlines import Headlines
 from bench.synth.runner import Checkout, Runner, results_table, wall_s
 from bench.verdict import Section, Verdict
 
@@ -45,11 +45,6 @@ class Case:
             caption=self.label,
         )
 
-    @property
-    def row(self) -> Row:
-        comparison = f"{wall_s(self.released):.2f} s (ratio {self.ratio:.2f})"
-        return self.label, f"{wall_s(self.current):.2f} s", comparison
-
 
 def measure(runner: Runner, directory: Path, large_regions: int) -> tuple[Section, Headlines]:
     released = replace(runner, source=export_release(directory))
@@ -66,7 +61,7 @@ def measure(runner: Runner, directory: Path, large_regions: int) -> tuple[Sectio
     section = Section(
         title=TITLE, verdicts=[case.verdict for case in cases], paragraphs=[method, results_table(results)]
     )
-    return section, Headlines(heading=f"## {TITLE}", page=[case.row for case in cases])
+    return section, Headlines()
 
 
 def _measure_cases(current: Runner, released: Runner, directory: Path, large_regions: int) -> Iterator[Case]:

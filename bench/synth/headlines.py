@@ -15,13 +15,11 @@ Row = tuple[str, str, str]
 @dataclass(frozen=True, kw_only=True)
 class Headlines:
     page: Sequence[Row] = ()
-    heading: str = "## Manifest generation"
-    """The section of the performance page."""
     readme: Sequence[Row] = ()
 
     def write(self, checkout: Path) -> None:
         tables = (
-            (checkout / "docs/reference/performance.md", self.heading, self.page),
+            (checkout / "docs/reference/performance.md", "## Manifest generation", self.page),
             (checkout / "README.md", "## Benchmarks", self.readme),
         )
         for file, heading, rows in tables:
