@@ -1,4 +1,8 @@
-"""Determine how a chart that defines Applications is installed, if no Application says so."""
+"""Determine how a chart that defines Applications is installed, if no Application says so.
+
+Each values file such as `values-prod.yaml` is one installation. The default values count as one more, unless
+they fail to render, leave a value blank that every file sets, or a file is for production.
+"""
 
 from __future__ import annotations
 
