@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from typing import Final, NamedTuple
 
 from charts_py.contract import names
-from charts_py.contract.accessors import mapping, text, walk
+from charts_py.contract.accessors import mapping, mappings, text, walk
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.workload_kinds import WORKLOAD_KINDS
 from charts_py.resources.credentials.accounts import EXTERNAL_SECRET, Account, account_named
@@ -28,8 +28,10 @@ def team_entries(manifests: Collection[Manifest]) -> Iterator[TeamEntry]:
         if (qualified_kind(identity), identity.namespace) != (EXTERNAL_SECRET, names.NAMESPACE):
             continue
         if account := account_named(identity.name):
-            for _, entry in walk(manifest, "spec.dataFrom[].extract.key"):
-                yield TeamEntry(account, text(entry))
+            for source in mappings(manifest, "spec", "dataFrom"):
+                # A password that the cluster generates has no entry.
+                if entry := text(source, "extract", "key"):
+                    yield TeamEntry(account, entry)
 
 
 def keys_in_use(account: Account, manifests: Collection[Manifest]) -> tuple[str, ...]:

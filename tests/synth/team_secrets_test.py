@@ -122,3 +122,10 @@ def test_standby_has_its_sources_password_and_migrates_only_after_its_promotion(
     # Argo CD ignores a new hook when it decides whether to sync.
     assert promoted["ExternalSecret"] != standby["ExternalSecret"]
     assert value_at(promoted["Deployment"], "spec") == value_at(standby["Deployment"], "spec")
+
+
+def test_password_that_the_cluster_generates_is_not_listed(tmp_path):
+    fleet = GrantedFleet.with_calls(tmp_path)
+    write_app(fleet, SECRET, "app.core.postgresql.add_database(web)", "app.core.redis.add_user(web)")
+    fleet.commit()
+    assert [name for name in listed(fleet, "one") if not name.startswith("novacron-")] == ["secrets-payments"]
