@@ -202,3 +202,16 @@ def test_standby_omits_a_job_that_others_depend_on_but_no_other_workload(region,
     assert "kind: Job" not in app.synth_yaml()
     assert [len(of_kind(chart, kind)) for kind in ("Deployment", "CronJob", "Job")] == [1, 1, 0]
     assert not any(".job." in policy["metadata"]["name"] for policy in of_kind(chart, "NetworkPolicy"))
+
+
+def test_calls_do_not_repeat_the_spread_terms_of_a_cdk8s_plus_workload(app, chart):
+    import cdk8s_plus_35 as kplus
+
+    web = kplus.Deployment(chart, "web", spread=True, containers=[{"image": "example.com/web:1"}])
+    app.core.postgresql.add_database(web, env={"DATABASE_URL": "uri"})
+    app.core.secrets.add_secret(web, "payments")
+    terms = pod_of(chart)["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+    assert [term["topologyKey"] for term in terms] == [
+        "kubernetes.io/hostname",
+        "topology.kubernetes.io/zone",
+    ]

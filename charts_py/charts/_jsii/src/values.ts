@@ -117,6 +117,20 @@ function finalPatches(object: ApiObject): JsonPatch[] {
   return rows.map(([operation, path, value]) => JsonPatch[operation](path, value));
 }
 
+/** cdk8s-plus adds the terms of `spread: true` whenever it renders a workload, and NovaCron renders it often. */
+function spreadOnce(object: ApiObject): void {
+  const workload = object.node.scope as any;
+  if (workload?.spread !== true || workload.apiObject !== object || !workload._toPodSpec) {
+    return;
+  }
+  try {
+    workload._toPodSpec();
+  } catch {
+    // It adds the terms first. If the pod is incomplete, `toJson()` reports that.
+  }
+  workload.spread = false;
+}
+
 /** Whether the `toJson()` that is running escapes values. */
 let isEscaping = false;
 
@@ -127,6 +141,7 @@ export function preserveValues(): void {
     if (!isInExtendedApp(this) && !isReadAsJson()) {
       return toJson.call(this);
     }
+    spreadOnce(this);
     const { resolvers } = this.node.root as App;
     const wasEscaping = isEscaping;
     let escaped;
