@@ -30,6 +30,7 @@ nav:
   - Generate a fleet:
       - Get started:
           - getting-started/quickstart.md
+          - getting-started/first-service.md
           - getting-started/own-apps.md
           - concepts/gitops-workflow.md
       - Configure:

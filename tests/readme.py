@@ -8,8 +8,6 @@ from __future__ import annotations
 import argparse
 import os
 import pwd
-import re
-import shlex
 import shutil
 import subprocess
 import sys
@@ -19,7 +17,7 @@ from pathlib import Path
 
 from tests import skips
 from tests.docs.doc_examples import Example, every_example
-from tests.repository import GIT_ENVIRONMENT, ROOT, clone, git
+from tests.repository import GIT_ENVIRONMENT, clone, git
 
 NEEDS_HELM = "--directory examples/helm"
 """Identifies the example that a new computer cannot run. `tests/argocd_repository/guide_test.py` runs it."""
@@ -28,21 +26,11 @@ SYSTEM_PATH = "/usr/bin:/bin"
 """The distribution's own programs: its Python, and no Go from an upstream archive."""
 
 _MARKER = "=== README example"
-_SOURCE_FILE = re.compile(r"^```python\n# (\S+\.py)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _USER_SETTINGS = ("VIRTUAL_ENV", "PYTHON", "MAKE", "XDG_", "GOCACHE", "GOMODCACHE", "GOPATH", "GOROOT")
 
 
 def readme_examples() -> list[Example]:
-    """The shell blocks. A Python block that starts with `# PATH` becomes a command that saves it there."""
-    text = (ROOT / "README.md").read_text()
-    by_position = {
-        text.index(f"```bash\n{example.text}```"): example for example in every_example("README.md")
-    }
-    for block in _SOURCE_FILE.finditer(text):
-        path, source = block.groups()
-        save = f"mkdir -p {Path(path).parent}\nprintf %s {shlex.quote(source)} > {path}\n"
-        by_position[block.start()] = Example(text=save)
-    return [example for _, example in sorted(by_position.items()) if NEEDS_HELM not in example.text]
+    return [example for example in every_example("README.md") if NEEDS_HELM not in example.text]
 
 
 def new_clone(home: Path) -> Path:

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).parent.parent
+SERVICE_EXAMPLE = ROOT / "examples" / "team_service"
 NOVACRON = (sys.executable, "-m", "charts_py.cli")
 
 GIT_ENVIRONMENT = {

@@ -18,6 +18,7 @@ from tools import build
 
 CHECKOUT: Final = Path(__file__).resolve().parents[1]
 NPM_PROJECTS: Final = ("bench/synth/cdk8s-ts", "charts_py/charts/_jsii", "tools/cdk8s-cli")
+EXAMPLE_REQUIREMENTS: Final = CHECKOUT / "examples/team_service/image/requirements.txt"
 DOCKERFILE_INPUTS: Final = CHECKOUT / ".novacron" / "dockerfile"
 
 
@@ -29,13 +30,12 @@ def fetch_npm_packages(project: Path, scratch: Path) -> None:
 
 
 def fetch_python_packages(scratch: Path) -> None:
-    """Fetch the newest allowed dependencies, which a user's `pip install` would select."""
+    """Fetch the newest allowed dependencies, which a user's `pip install` would select, and the example's."""
     pyproject = CHECKOUT / "pyproject.toml"
     build_requirements = tomllib.loads(pyproject.read_text())["build-system"]["requires"]
     install = [Path(sys.executable).with_name("uv"), "pip", "install", "--quiet", "--python", sys.executable]
-    subprocess.run(
-        [*install, "--target", scratch, "--requirements", pyproject, *build_requirements], check=True
-    )
+    for requirements in ([pyproject, *build_requirements], [EXAMPLE_REQUIREMENTS]):
+        subprocess.run([*install, "--target", scratch, "--requirements", *requirements], check=True)
 
 
 def fetch_dockerfile_inputs(scratch: Path) -> None:

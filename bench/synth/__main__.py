@@ -98,7 +98,7 @@ _NOTES: Final = f"""\
   appended. Kustomize is omitted from the sizes at which it takes minutes or exceeds the time limit.
 - In the case with kubeconform, it reads Helm's output from a pipe, and checks it against NovaCron's schemas
   in a local directory. It checks no references and no semantics.
-- The user's app is `examples/fleet_app/fleet/app`: one patch, a cdk8s-plus CronJob and a local Helm chart. It
+- The user's app is in `tests/fakes/two_teams`: one patch, a cdk8s-plus CronJob and a local Helm chart. It
   adds 7 objects to each region. When its output is new, a second process builds it again to verify that it is
   deterministic.
 - CPU is the user and system time of all processes. Peak memory is the largest sum of their resident memory,

@@ -93,7 +93,7 @@ def _edited_repository(
     fleet.make_checkout(root, runner.source)
     fleet.write_fleet(regions, root / fleet.FILE, examples)
     if with_app:
-        fleet.add_app(root, examples)
+        fleet.add_app(root)
     checkout = Checkout(runner, root)
     _edit_and_synth(checkout)  # The first edit also reformats the file.
     fleet.commit(root)

@@ -66,10 +66,10 @@ def make_checkout(root: Path, source: Path = CHECKOUT) -> None:
     shutil.copytree(source / "schemas", root / "schemas")
 
 
-def add_app(root: Path, source: Path = CHECKOUT) -> None:
-    """Add the example app: a patch, a cdk8s-plus workload, `allow_from` and a local Helm chart."""
-    example = source / "examples/fleet_app/fleet/app"
-    shutil.copytree(example, root / "fleet/app", ignore=shutil.ignore_patterns("__pycache__"))
+def add_app(root: Path) -> None:
+    """Add an app with a patch, a cdk8s-plus workload, `allow_from` and a local Helm chart."""
+    app = CHECKOUT / "tests/fakes/two_teams/fleet/app"
+    shutil.copytree(app, root / "fleet/app", ignore=shutil.ignore_patterns("__pycache__"))
 
 
 def command(root: Path) -> list[str]:

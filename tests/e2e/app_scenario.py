@@ -1,4 +1,4 @@
-"""Sync the example fleet with a real Argo CD: one team's cdk8s chart, and another team's manifests."""
+"""Sync a fleet with a real Argo CD: one team's cdk8s chart, and another team's manifests."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def _start(suite: Suite, report: Report, stack: ExitStack) -> _Context:
     directory = suite.supervisor.directory / "app-fleet"
     directory.mkdir()
     git = GitRepository(directory)
-    shutil.copytree(ROOT / "examples/fleet_app/fleet", git.work / "fleet")
+    shutil.copytree(ROOT / "tests/fakes/two_teams/fleet", git.work / "fleet")
     fleet = Repository(root=git.work)
     fleet.change("fleet/lab.yaml", "https://git.example.com/platform/fleet.git", git.url)
     _synth(fleet)

@@ -25,7 +25,7 @@ from tests.repository import (
     write_program,
 )
 
-EXAMPLE = ROOT / "examples" / "fleet_app"
+EXAMPLE = ROOT / "tests/fakes/two_teams"
 REGION = "generated/lab/lab-1"
 HPA = f"{REGION}/core/api/HorizontalPodAutoscaler.autoscaling_novacron_novacron-api-hpa.yaml"
 HEAD = """\

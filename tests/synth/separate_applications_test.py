@@ -42,7 +42,7 @@ def test_project_covers_one_environment_and_the_namespaces_of_one_team(fleet):
 
 @pytest.mark.slow
 def test_policy_of_allow_from_belongs_to_core(fleet):
-    fleet.write("fleet/lab.yaml", (ROOT / "examples/fleet_app/fleet/lab.yaml").read_text())
+    fleet.write("fleet/lab.yaml", (ROOT / "tests/fakes/two_teams/fleet/lab.yaml").read_text())
     fleet.set_chart("shop", namespace("shop"), team_fleet.deployment("shop"))
     allow = (
         "    app.core.api.allow_from(next(c for c in chart.node.find_all() if 'Deployment' in c.node.id))\n"

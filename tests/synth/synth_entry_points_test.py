@@ -72,9 +72,9 @@ def written(fleet, prefix):
 
 @pytest.mark.long(seconds=40)
 def test_cdk8s_cli_output_directory_stdout_and_helm_chart_hold_every_object(tmp_path):
-    """This uses the example app, whose Helm chart needs the real helm."""
+    """This uses an app whose Helm chart needs the real helm."""
     for name in ("fleet", "cdk8s.yaml"):
-        source = ROOT / ("examples/fleet_app" if name == "fleet" else "") / name
+        source = ROOT / ("tests/fakes/two_teams" if name == "fleet" else "") / name
         (shutil.copytree if source.is_dir() else shutil.copy)(source, tmp_path / name)
     fleet = Repository(root=tmp_path)
     fleet.change("fleet/lab.yaml", "  - name: lab-1", "  - name: lab-1\n  - name: lab-2")

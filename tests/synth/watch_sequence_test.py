@@ -17,7 +17,7 @@ from tests.argocd_repository.manifests import crd
 from tests.fakes.watch_session import save, watching
 from tests.repository import ROOT, Repository, changed_paths, git
 
-EXAMPLE = ROOT / "examples/fleet_app/fleet"
+EXAMPLE = ROOT / "tests/fakes/two_teams/fleet"
 FLEET = "fleet/lab.yaml"
 WEB = "fleet/manifests/lab/shop/web.yaml"
 SECRET = "fleet/manifests/lab/shop/secret.yaml"

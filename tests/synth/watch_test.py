@@ -246,7 +246,7 @@ def test_input_of_a_kustomization_in_a_hidden_directory_is_watched(fleet):
 
 @pytest.mark.long(seconds=40)
 def test_memory_stays_flat_over_200_edits(tmp_path):
-    original = (ROOT / "examples/fleet_app/fleet/lab.yaml").read_text()
+    original = (ROOT / "tests/fakes/two_teams/fleet/lab.yaml").read_text()
     save(tmp_path / "fleet/lab.yaml", original)
     total_megabytes = []
     with watching(tmp_path) as session:

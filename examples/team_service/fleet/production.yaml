@@ -1,0 +1,5 @@
+environment: production
+argocd: {after: staging}
+regions:
+  - name: eu-west-1
+    cluster: production

@@ -1,0 +1,5 @@
+environment: staging
+argocd: {soak: 30m}
+regions:
+  - name: eu-west-1
+    cluster: staging

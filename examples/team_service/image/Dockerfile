@@ -1,0 +1,5 @@
+FROM python:3.13-slim
+COPY requirements.txt server.py /
+RUN pip install --no-cache-dir --requirement /requirements.txt
+USER 65532
+ENTRYPOINT ["python3", "/server.py"]
