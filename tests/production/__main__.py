@@ -21,7 +21,16 @@ from tests.platform.platform import Platform
 from tests.pods import prerequisites
 from tests.pods.images import find_archives
 from tests.pods.sandbox import run_sandboxed
-from tests.production import add_ons, cluster, deployment, downloads, fleet, releases, zone_clients
+from tests.production import (
+    add_ons,
+    cluster,
+    deployment,
+    downloads,
+    fleet,
+    releases,
+    team_service,
+    zone_clients,
+)
 from tests.production.events import EVENTS, run_events
 from tests.production.maintenance import revoke_last_token
 from tests.production.redis_users import check_last_user_is_revoked
@@ -85,7 +94,12 @@ def _parser() -> argparse.ArgumentParser:
         description="Change a production region behind Istio while clients use it.",
         epilog="example: python -m tests.production --only bad-canary",
     )
-    parser.add_argument("--only", action="append", choices=EVENTS, help="run only this event; repeatable")
+    parser.add_argument(
+        "--only",
+        action="append",
+        choices=[*EVENTS, team_service.NAME],
+        help="run only this event or scenario; repeatable",
+    )
     parser.add_argument("--keep", action="store_true", help="keep the logs and volumes")
     held_cluster.add_arguments(parser)
     return parser
@@ -95,7 +109,7 @@ def _run(
     options: argparse.Namespace, crds: CrdSet, name: str, supervisor: Supervisor, report: Report
 ) -> None:
     report.real["Vault"] = downloads.VAULT_VERSION
-    for module in (cluster, add_ons, deployment, releases, zone_clients):
+    for module in (cluster, add_ons, deployment, releases, team_service, zone_clients):
         report.simulated.update(module.SIMULATED)
     report.simulated.update(fleet.differences())
     start = partial(cluster.start, supervisor, name, crds)
@@ -116,13 +130,17 @@ def _run_attached(options: argparse.Namespace, crds: CrdSet, supervisor: Supervi
 
 def _run_scenarios(options: argparse.Namespace, platform: Platform, report: Report) -> None:
     if options.only:
-        run_events(platform, report, options.only)
+        if events := [name for name in options.only if name in EVENTS]:
+            run_events(platform, report, events)
+        if team_service.NAME in options.only:
+            team_service.run(platform, report)
         return
     # This check mostly waits for refresh intervals, and does not affect the clients.
     with ThreadPoolExecutor() as pool:
         revocation = pool.submit(check_last_user_is_revoked, platform.kubectl)
         run_events(platform, report, list(EVENTS))
         report.step("External Secrets removes the last Redis user from the list", revocation.result)
+    team_service.run(platform, report)
     report.step("the last API token is revoked in Vault", partial(revoke_last_token, platform))
 
 

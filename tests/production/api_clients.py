@@ -40,10 +40,10 @@ class UnexpectedResponseError(Exception):
 
 
 class GatewayConnection(http.client.HTTPConnection):
-    """A connection to the gateway that verifies the certificate of the API's public host."""
+    """A connection to the gateway that verifies the certificate of a public host."""
 
-    def __init__(self, context: ssl.SSLContext, gateway: str) -> None:
-        super().__init__(API_HOST)
+    def __init__(self, context: ssl.SSLContext, gateway: str, host: str = API_HOST) -> None:
+        super().__init__(host)
         self.gateway = gateway
         self._tls = context
 
@@ -51,7 +51,7 @@ class GatewayConnection(http.client.HTTPConnection):
         plain = socket.create_connection((self.gateway, 443), _TIMEOUT_SECONDS)
         # A large receive buffer would take a slow download off the proxies.
         plain.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _CHUNK_BYTES)
-        self.sock = self._tls.wrap_socket(plain, server_hostname=API_HOST)
+        self.sock = self._tls.wrap_socket(plain, server_hostname=self.host)
 
 
 class ApiClients:

@@ -8,16 +8,20 @@ from __future__ import annotations
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 from typing import Final
 
 from tests.harness.toolchain import CHECKOUT, MissingToolError, tool_source
 from tests.istio import envoy
 from tests.platform import images
 from tests.production.failover import QEMU
+from tests.repository import SERVICE_EXAMPLE
 
 VAULT_VERSION: Final = "2.0.1"
 _VAULT_PREFIX: Final = CHECKOUT / ".novacron" / f"vault-{VAULT_VERSION}"
 VAULT: Final = _VAULT_PREFIX / "bin" / "vault"
+SERVICE_PACKAGES: Final = CHECKOUT / ".novacron" / "team-service"
+"""The example service's dependencies, for the Python of the base image."""
 
 
 def check() -> None:
@@ -26,12 +30,19 @@ def check() -> None:
             f"{', '.join(missing)} not found; on Debian and Ubuntu, run "
             "`apt-get install curl qemu-system-x86 qemu-utils`"
         )
-    if not (VAULT.exists() and envoy.is_downloaded() and images.is_downloaded()):
-        raise MissingToolError("Envoy, Vault or the base image is not downloaded; run `make e2e-production`")
+    if not (
+        VAULT.exists() and SERVICE_PACKAGES.exists() and envoy.is_downloaded() and images.is_downloaded()
+    ):
+        raise MissingToolError(
+            "Envoy, Vault or an image's files are not downloaded; run `make e2e-production`"
+        )
 
 
 def download() -> None:
     envoy.download()
+    install = (Path(sys.executable).with_name("uv"), "pip", "install", "--quiet", "--link-mode=copy")
+    target = ("--python-version=3.13", "--target", SERVICE_PACKAGES)
+    subprocess.run([*install, *target, "-r", SERVICE_EXAMPLE / "image/requirements.txt"], check=True)
     # The modules have the charts and manifests.
     for tool in ("metrics-server", "external-secrets", "rollouts-controller"):
         tool_source(tool)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
@@ -53,7 +54,8 @@ def build(region):
     )
     hostname = kplus.NodeLabelQuery.is_("kubernetes.io/hostname", "{CLIENT_NODE}")
     web.scheduling.attract(kplus.Node.labeled(hostname))
-    app.core.consensus.allow_from(web)
+    if region.name == "{REGION}":
+        app.core.consensus.allow_from(web)
     return app
 """
 """A team's pod with a sidecar. The key-value clients run in its network namespace."""
@@ -62,8 +64,14 @@ def build(region):
 def write(fleet: Fleet) -> None:
     repository_url = git(fleet.root, "remote", "get-url", "origin").strip()
     (fleet.root / "fleet" / "app").mkdir(parents=True, exist_ok=True)
-    (fleet.root / "fleet" / "app" / "main.py").write_text(_APP)
+    write_app(fleet)
     fleet.file.write_text(yaml.safe_dump(_settings(repository_url), sort_keys=False))
+
+
+def write_app(fleet: Fleet, statements: str = "") -> None:
+    """Write the app. `statements` can use `region`, `app`, and the team's `chart` and Deployment `web`."""
+    ending = textwrap.indent(f"{statements}return app\n", "    ")
+    (fleet.root / "fleet" / "app" / "main.py").write_text(_APP.replace("    return app\n", ending))
 
 
 def _settings(repository_url: str) -> dict[str, Any]:

@@ -17,6 +17,7 @@ from tests.pods.network import BRIDGE_ADDRESS
 from tests.production.downloads import VAULT
 
 _ADDRESS: Final = f"{BRIDGE_ADDRESS}:8200"
+URL: Final = f"http://{_ADDRESS}"
 _ROOT_TOKEN: Final = "test"
 _HEADERS: Final = {"X-Vault-Token": _ROOT_TOKEN, "Content-Type": "application/json"}
 _ENTRIES: Final = f"secret/data/novacron_{ENVIRONMENT}_{REGION}_"
@@ -26,7 +27,7 @@ _OPERATOR: Final = "external-secrets"
 def start(supervisor: Supervisor, plane: ControlPlane) -> None:
     options = ("-dev-no-store-token", f"-dev-root-token-id={_ROOT_TOKEN}", f"-dev-listen-address={_ADDRESS}")
     process = supervisor.start("vault", [VAULT, "server", "-dev", *options])
-    engine = f"http://{_ADDRESS}/v1/secret/config"
+    engine = f"{URL}/v1/secret/config"
     supervisor.wait_ready(process, lambda: responds_ok(engine, token=_ROOT_TOKEN), seconds=180)
     _post("sys/auth/kubernetes", type="kubernetes")
     _post(
@@ -52,15 +53,19 @@ def set_capability(capability: str) -> None:
 
 def store_tokens(tokens: Iterable[IssuedToken]) -> None:
     """Replace the entry of the API's tokens."""
-    lines_by_name = {issued.token.split(".")[1]: issued.line for issued in tokens}
-    _post(f"{_ENTRIES}{names.API_TOKENS}", data=lines_by_name)
+    store(names.API_TOKENS, {issued.token.split(".")[1]: issued.line for issued in tokens})
+
+
+def store(secret: str, data: dict[str, str]) -> None:
+    """Replace the entry of a Secret."""
+    _post(f"{_ENTRIES}{secret}", data=data)
 
 
 def delete_tokens() -> None:
-    url = f"http://{_ADDRESS}/v1/{_ENTRIES}{names.API_TOKENS}"
+    url = f"{URL}/v1/{_ENTRIES}{names.API_TOKENS}"
     urllib.request.urlopen(urllib.request.Request(url, headers=_HEADERS, method="DELETE"), timeout=60).close()
 
 
 def _post(path: str, **body: object) -> None:
-    request = urllib.request.Request(f"http://{_ADDRESS}/v1/{path}", json.dumps(body).encode(), _HEADERS)
+    request = urllib.request.Request(f"{URL}/v1/{path}", json.dumps(body).encode(), _HEADERS)
     urllib.request.urlopen(request, timeout=60).close()

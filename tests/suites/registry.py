@@ -258,7 +258,10 @@ SCENARIOS = [
 
 LONG_TESTS = [
     long_tests(
-        "long-manifests", "tests/manifests", seconds=450, covers=["charts_py/resources", "charts_py/contract"]
+        "long-manifests",
+        "tests/manifests",
+        seconds=450,
+        covers=["charts_py/resources", "charts_py/contract", "examples/team_service"],
     ),
     long_tests(
         "long-istio",
@@ -271,9 +274,17 @@ LONG_TESTS = [
         "tests/synth",
         "tests/docs",
         "tests/released",
+        "tests/production",
         "charts_py",
         seconds=250,
-        covers=[*GENERATOR, "charts_py/watch", "charts_py/renderers", "charts_py/validation", "examples"],
+        covers=[
+            *GENERATOR,
+            "charts_py/watch",
+            "charts_py/renderers",
+            "charts_py/validation",
+            "examples",
+            "tests/fakes/two_teams",
+        ],
     ),
     long_tests(
         "long-review",
@@ -478,6 +489,9 @@ STANDALONE = [
             "docs/guides/canary-releases.md",
             "docs/guides/monitoring.md",
             "docs/runbooks/novacron-dwcp-store-away.md",
+            "charts_py/resources/credentials",
+            "charts_py/resources/secret_store_policy.py",
+            "examples/team_service",
             "fleet/_all.yaml",
             "fleet/production.yaml",
         ],
