@@ -373,16 +373,29 @@ class Sources:
             for fleet in fleets:
                 causes += [fleet.cause(edit) for edit in fleet.edits if "addOns" in edit.path]
 
-        for entry in self.override_entries:
-            is_in_environment = entry.file.environment in segments or not segments & environments
-            if is_in_environment and segments.issuperset(entry.file.layer.split("/")):
+        overrides = [
+            each for each in self.override_entries if segments.issuperset(each.file.layer.split("/"))
+        ]
+        for entry in overrides:
+            if entry.file.environment in segments or not segments & environments:
                 causes.append(entry.cause)
 
         # A replay generates one environment, so it lacks the settings that all of them share.
         if not causes and not self._upgraded:
             for fleet in self.changed_fleet_files():
                 causes += [fleet.cause(edit) for edit in fleet.edits if _sets_kubernetes_version(edit)]
+            causes += self._order_causes(segments, overrides)
         return causes or [self._fallback]
+
+    def _order_causes(self, segments: set[str], overrides: Sequence[EditedEntry]) -> list[Cause | str]:
+        """Return the edits of other environments that `argocd.after` carries into a rollout."""
+        causes: list[Cause | str] = [entry.cause for entry in overrides]
+        for fleet in self.changed_fleet_files():
+            for edit in fleet.edits:
+                is_override = _has_overrides(edit) and _configures_argocd(edit, segments)
+                if is_override or edit.path[:2] in (("argocd", "after"), ("argocd", "lostRegions")):
+                    causes.append(fleet.cause(edit))
+        return causes
 
     def _fleet_causes(
         self, verdict: Verdict, fleet: FleetVersions, region: str, file: str, *, is_simple: bool

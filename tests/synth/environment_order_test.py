@@ -76,6 +76,18 @@ def test_changed_object_changes_no_rollout_and_the_diff_evaluates_a_new_one(flee
     assert "NOT EVALUATED" not in novacron_output(fleet, "diff", "HEAD^")
 
 
+def test_diff_blames_the_setting_of_the_other_environment(fleet):
+    fleet.set_environment("production", ["east", "west"])
+    fleet.commit()
+    fleet.set_environment("production", ["east", "west"], after="staging")
+    overrides = {"app/shop": {"overrides": {"test": fleet.commit()}}}
+    assert "manual edit" not in novacron_output(fleet, "diff", "HEAD^")
+
+    fleet.set_environment("staging", ["test"], layers=overrides)
+    fleet.commit()
+    assert "manual edit" not in novacron_output(fleet, "diff", "HEAD^")
+
+
 def test_layer_waits_only_while_staging_has_it_or_both_remove_it(fleet):
     fleet.release("billing", "1", "production")
     fleet.release("wiki", "1")
