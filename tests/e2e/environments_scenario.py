@@ -17,7 +17,7 @@ from tests.harness import argo
 from tests.harness.control_plane import write_kubeconfig
 from tests.harness.git_repository import GitRepository
 from tests.harness.kubectl import Object
-from tests.harness.report import CheckError, Report, check_equal
+from tests.harness.report import CheckError, Report, check_contains, check_equal
 from tests.harness.wait import wait_until
 from tests.in_process_cli import novacron_output
 
@@ -227,9 +227,9 @@ def _check_approval(lab: _Lab) -> None:
     change, first_release = lab.pending_change("shop"), lab.pending_change("blog")
     check_equal("the objects", [{"object": "ConfigMap default/shop", "effect": "updated"}], change["objects"])
     check_equal("an earlier approval counts", False, change["approved"])
-    _check_contains("nothing was approved", lab.run(stale["command"], code=2))
+    check_contains("nothing was approved", lab.run(stale["command"], code=2))
     _add_reader(lab)
-    _check_contains("cannot patch", lab.run(change["command"], user="reader", code=2))
+    check_contains("cannot patch", lab.run(change["command"], user="reader", code=2))
 
     def only_lacks_approval() -> bool:
         output = lab.run("novacron status --environment production --layer app/shop", user="reader")
@@ -245,7 +245,7 @@ def _check_approval(lab: _Lab) -> None:
     lab.run(first_release["command"])
     lab.merge()
     lab.wait("production runs both releases", lambda: lab.runs("shop", "5") and lab.runs("blog", "1"))
-    _check_contains("no change of app/shop", lab.run(change["command"], code=2))
+    check_contains("no change of app/shop", lab.run(change["command"], code=2))
 
 
 def _add_reader(lab: _Lab) -> None:
@@ -261,11 +261,6 @@ def _add_reader(lab: _Lab) -> None:
         *scope,
     )
     lab.add_user("reader", kubectl("create", "token", "reader", *scope).strip())
-
-
-def _check_contains(expected: str, output: str) -> None:
-    if expected not in output:
-        raise CheckError(f"expected {expected!r} in: {output}")
 
 
 def _check_rollback(lab: _Lab) -> None:
