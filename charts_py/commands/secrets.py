@@ -23,7 +23,7 @@ from charts_py.generated_files.team_entries import keys_in_use, team_entries
 from charts_py.resources import external_secrets
 from charts_py.resources.argocd.add_ons import helm_releases
 from charts_py.resources.credentials.accounts import STORE_SERVICE
-from charts_py.resources.credentials.postgresql import SEED_KEY
+from charts_py.resources.credentials.postgresql import required_keys
 from charts_py.resources.prerequisites.add_on_credentials import add_on_secrets, required_identities
 from charts_py.resources.prerequisites.externals import required_issuers, user_provided_secrets
 from charts_py.resources.secret_store import remote_key
@@ -92,12 +92,12 @@ def _app_secrets(root: Path, region: Region) -> Iterator[RequiredSecret]:
     if region.secrets is None or not any(path_checks.rglob(root / GENERATED / region.path, "*.yaml")):
         return
     manifests = read_region_manifests(root, region.path).values()
-    for account, entry in team_entries(manifests):
+    for account, entry, external in team_entries(manifests):
         if account.service == STORE_SERVICE:
             namespace, name, keys = account.namespace, account.secret_name, keys_in_use(account, manifests)
             owner = f"the team of the namespace {namespace}"
         else:
-            namespace, name, keys = names.NAMESPACE, account.platform_name, (SEED_KEY,)
+            namespace, name, keys = names.NAMESPACE, account.platform_name, required_keys(external)
             owner = "you, with the same contents for a PostgreSQL standby and its source"
         yield RequiredSecret(
             region=region.path,

@@ -19,6 +19,7 @@ _KEY_REFERENCES: Final = tuple(
 class TeamEntry(NamedTuple):
     account: Account
     entry: str
+    external_secret: Manifest
 
 
 def team_entries(manifests: Collection[Manifest]) -> Iterator[TeamEntry]:
@@ -31,7 +32,7 @@ def team_entries(manifests: Collection[Manifest]) -> Iterator[TeamEntry]:
             for source in mappings(manifest, "spec", "dataFrom"):
                 # A password that the cluster generates has no entry.
                 if entry := text(source, "extract", "key"):
-                    yield TeamEntry(account, entry)
+                    yield TeamEntry(account, entry, manifest)
 
 
 def keys_in_use(account: Account, manifests: Collection[Manifest]) -> tuple[str, ...]:

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.access import ports
-from charts_py.contract.accessors import mapping, text
+from charts_py.contract.accessors import mapping, text, value_at
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.resources.credentials.accounts import (
@@ -17,6 +17,7 @@ from charts_py.resources.credentials.accounts import (
     credential_object,
     credentials,
 )
+from charts_py.resources.patch import patched
 from charts_py.resources.secret_store import entry_source, remote_key
 
 ROLE_KIND: Final = "DatabaseRole.postgresql.cnpg.io"
@@ -28,6 +29,7 @@ PASSWORDS_ENTRY: Final = f"{names.POSTGRESQL}-teams"
 SEED_KEY: Final = "seed"
 """No role has this name, because it lacks an underscore."""
 _MIN_SEED_LENGTH: Final = 32
+_LOGIN: Final = ("spec", "target", "template", "data")
 
 _MODE_ANNOTATION: Final = "novacron.io/database"
 """Changes with a promotion. Argo CD does not compare hooks, so without this change to the team's Application,
@@ -72,7 +74,7 @@ def manifests(region: Region, account: Account) -> list[Manifest]:
             ca_secret=f"{names.POSTGRESQL}-ca",
             password_labels={"cnpg.io/reload": "true"},
             details=details,
-            stored=_stored_password(region, account) if _is_replicated(region) else None,
+            stored=_stored_password(region, account) if is_replicated(region) else None,
             annotations={_MODE_ANNOTATION: "standby"} if is_standby(region) else None,
         ),
         _in_cluster("DatabaseRole", account, role),
@@ -84,7 +86,7 @@ def manifests(region: Region, account: Account) -> list[Manifest]:
     return objects
 
 
-def _is_replicated(region: Region) -> bool:
+def is_replicated(region: Region) -> bool:
     has_origin = region.postgresql is not None and region.postgresql.origin is not None
     return has_origin or bool(region.is_postgresql_origin)
 
@@ -99,6 +101,34 @@ def _stored_password(region: Region, account: Account) -> StoredPassword:
     guard = f'{{{{ if lt (len .{SEED_KEY}) {_MIN_SEED_LENGTH} }}}}{{{{ fail "{problem}" }}}}{{{{ end }}}}'
     password = f'{{{{ or (index . "{user}") (sha256sum (print "{user}:" .{SEED_KEY})) }}}}'
     return StoredPassword(entry_source(region, remote_key(region, PASSWORDS_ENTRY)), guard + password)
+
+
+def has_generated_password(external: Manifest) -> bool:
+    """Return whether a cluster generates the password of a role's ExternalSecret, or did so earlier."""
+    is_generating = value_at(external, "spec", "refreshPolicy") == "CreatedOnce"
+    return is_generating or _key_guard(external) in text(external, *_LOGIN, "password")
+
+
+def with_required_key(external: Manifest) -> Manifest:
+    """Return a role's ExternalSecret that fails without the role's key, instead of deriving a password."""
+    if has_generated_password(external):
+        return external
+    login = {"password": _key_guard(external) + text(external, *_LOGIN, "password")}
+    guarded: Manifest = patched(external, {"spec": {"target": {"template": {"data": login}}}})
+    return guarded
+
+
+def _key_guard(external: Manifest) -> str:
+    user = text(external, *_LOGIN, "username")
+    problem = f"the entry must have the existing password of {user} as a key"
+    return f'{{{{ if not (index . "{user}") }}}}{{{{ fail "{problem}" }}}}{{{{ end }}}}'
+
+
+def required_keys(external: Manifest) -> tuple[str, ...]:
+    """Return the keys that a role's ExternalSecret needs in the entry."""
+    return (
+        (SEED_KEY, text(external, *_LOGIN, "username")) if has_generated_password(external) else (SEED_KEY,)
+    )
 
 
 def is_retained_role(manifest: Manifest) -> bool:

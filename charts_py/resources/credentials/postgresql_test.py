@@ -19,9 +19,11 @@ pytestmark = pytest.mark.tools
 SEED = "s" * 32
 
 
-def password(directory, entry):
+def password(directory, entry, *, exists=False):
     standby = replace(lab(), postgresql=Postgresql(replica_of="other"))
     external, *_ = postgresql.manifests(standby, Account(service="postgresql", namespace="shop", name="app"))
+    if exists:
+        external = postgresql.with_required_key(external)
     template = text(external, "spec", "target", "template", "data", "password")
     (directory / "templates").mkdir()
     (directory / "Chart.yaml").write_text("{apiVersion: v2, name: entry, version: 1.0.0}")
@@ -45,3 +47,11 @@ def test_stored_password_of_the_role_wins(tmp_path):
 
 def test_short_seed_gives_no_password(tmp_path):
     assert "seed must have at least 32 characters" in password(tmp_path, {"seed": SEED[1:]})
+
+
+@pytest.mark.parametrize(
+    ("keys", "expected"),
+    [({}, "must have the existing password of shop_app"), ({"shop_app": "kept"}, "kept")],
+)
+def test_existing_password_is_never_replaced_by_a_derived_one(tmp_path, keys, expected):
+    assert expected in password(tmp_path, {"seed": SEED, **keys}, exists=True)
