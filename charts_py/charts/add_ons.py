@@ -69,7 +69,8 @@ class Postgresql(Connectable):
     ) -> Credentials:
         """Give a workload its own database and role, a Secret with the credentials, and network access.
 
-        A standby region omits the workload if it is a Job, because a migration would fail there.
+        A standby region omits the workload if it is a Job, and its init containers that migrate the
+        database, because they would fail there.
 
         Args:
             workload: A workload, as for `allow_from`.
@@ -86,7 +87,7 @@ class Postgresql(Connectable):
             MissingObjectError: The region lacks `postgresql` or `secrets`.
             ValueError: An argument is not valid, or the workload has no namespace.
         """
-        target = workload_of(workload)
+        target, is_standby = workload_of(workload), postgresql_accounts.is_standby(self.region)
         database = add_account(
             self,
             target,
@@ -96,8 +97,9 @@ class Postgresql(Connectable):
             mount=mount,
             containers=containers,
             defaults=postgresql_accounts.tls_variables(mount) if mount else None,
+            is_read_only=is_standby,
         )
-        if postgresql_accounts.is_standby(self.region) and kind_of(target) == "Job.batch":
+        if is_standby and kind_of(target) == "Job.batch":
             omit(target)
         return database
 

@@ -35,6 +35,7 @@ def add_account(
     mount: str | None,
     containers: Sequence[str] | None,
     defaults: Mapping[str, str] | None = None,
+    is_read_only: bool = False,
 ) -> Credentials:
     """Give a workload an account in `component`, and return it. A chart's workloads share one by its name.
 
@@ -62,6 +63,7 @@ def add_account(
         mount=mount,
         defaults=defaults or {},
         containers=containers,
+        is_read_only=is_read_only,
     )
     for variable, key in request.env.items():
         if keys and key not in keys:

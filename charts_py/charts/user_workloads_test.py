@@ -190,6 +190,25 @@ def test_conflict_fails_the_synthesis(app, chart, arguments, message):
         render(chart)
 
 
+def test_standby_omits_the_init_containers_that_migrate(region):
+    app = RegionApp(replace(region, postgresql=replace(region.postgresql, replica_of="eu-west-1")))
+    chart = cdk8s.Chart(app, "shop", namespace="shop")
+    inits = [{"name": "wait"}, {"name": "proxy", "restartPolicy": "Always"}, {"name": "migrate"}]
+    web = Manifests(chart, "web", [workload(initContainers=inits)])
+    app.core.postgresql.add_database(web, env={"DB": "uri"})
+    assert pod_of(chart)["initContainers"] == [
+        {**inits[1], "env": [reference("DB", "postgresql-app", "uri")]}
+    ]
+
+
+def test_standby_has_no_empty_list_of_init_containers(region):
+    app = RegionApp(replace(region, postgresql=replace(region.postgresql, replica_of="eu-west-1")))
+    chart = cdk8s.Chart(app, "shop", namespace="shop")
+    web = Manifests(chart, "web", [workload(initContainers=[{"name": "migrate"}])])
+    app.core.postgresql.add_database(web, mount="/db")
+    assert "initContainers" not in pod_of(chart)
+
+
 def test_standby_omits_a_job_that_others_depend_on_but_no_other_workload(region, tmp_path):
     app = RegionApp(replace(region, postgresql=replace(region.postgresql, replica_of="eu-west-1")))
     chart = cdk8s.Chart(app, "shop", namespace="shop")

@@ -29,6 +29,7 @@ from charts_py.synth.config_checksums import with_config_checksums
 from charts_py.synth.consensus_updates import with_consensus_checksum, with_customized_rolling_update
 from charts_py.synth.coverage_scope import with_final_coverage_scope
 from charts_py.synth.determinism import AppObjects, app_objects
+from charts_py.synth.early_hooks import with_credentials_before_hooks
 from charts_py.synth.placement import (
     InvalidObjectError,
     place_objects,
@@ -138,7 +139,7 @@ class Builder:
         objects = with_consensus_checksum(with_config_checksums(objects))
         objects = with_final_volume_policy(output.app.region, objects)
         ordering = with_sync_waves(output.app.region, objects, dependencies)
-        objects = ordering.objects
+        objects = with_credentials_before_hooks(output.app.region, ordering.objects)
         placed = _by_file(objects)
         environment = output.app.region.environment
         files = {

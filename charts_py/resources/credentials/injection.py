@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, Literal, NamedTuple
 
-from charts_py.contract.accessors import mapping, mappings, text
+from charts_py.contract.accessors import mapping, mappings, text, walk
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.resources.network.clients import template_path
 
@@ -16,6 +16,7 @@ _VARIABLE_NAME: Final = re.compile(r"[-._a-zA-Z][-._a-zA-Z0-9]*")
 _SECRET_KEY: Final = re.compile(r"[-._a-zA-Z0-9]+")
 _MAX_NAME_LENGTH: Final = 63
 _WORKLOAD_LABEL: Final = "novacron.io/workload"
+_READ_ONLY_VOLUMES: Final = frozenset(["configMap", "secret", "projected", "downwardAPI", "image"])
 
 
 class InjectionError(ValueError):
@@ -36,6 +37,8 @@ class Injection:
     """The values of further variables, for the containers that do not set them."""
     containers: Sequence[str] | None = None
     """None means all containers, including init containers."""
+    is_read_only: bool = False
+    """Whether the Secret belongs to a database in which a migration would fail."""
 
     def __post_init__(self) -> None:
         for variable, key in self.env.items():
@@ -62,7 +65,7 @@ class Injection:
 class Patch(NamedTuple):
     """One operation of a JSON patch."""
 
-    operation: Literal["add", "replace"]
+    operation: Literal["add", "replace", "remove"]
     path: str
     value: object
 
@@ -92,7 +95,42 @@ def patches(workload: Manifest, injections: Sequence[Injection]) -> list[Patch]:
         result += _mount_patches(owner, container, path, own)
         sources = [{"secretRef": {"name": each.secret}} for each in own if each.all_keys]
         result += _appended(container, path, "envFrom", sources)
-    return result
+
+    # Last, because a removal changes the paths of the following containers.
+    return [*result, *_migration_removals(pod, pod_path, injections)]
+
+
+def _migration_removals(pod: Mapping[str, Any], path: str, injections: Sequence[Injection]) -> list[Patch]:
+    inits = mappings(pod, "initContainers")
+    migrations = [
+        index
+        for index, init in enumerate(inits)
+        if any(_is_migration(init, pod, each) for each in injections if each.is_read_only)
+    ]
+    if migrations and len(migrations) == len(inits):
+        return [Patch("remove", f"{path}/initContainers", None)]
+    return [Patch("remove", f"{path}/initContainers/{index}", None) for index in reversed(migrations)]
+
+
+def _is_migration(init: Mapping[str, Any], pod: Mapping[str, Any], injection: Injection) -> bool:
+    """Return whether an init container uses the database, and can leave nothing for the other containers."""
+    gets_secret = bool(injection.env or injection.mount)
+    sources = ("env[].valueFrom.secretKeyRef.name", "envFrom[].secretRef.name")
+    names_secret = any(name == injection.secret for source in sources for _, name in walk(init, source))
+    if not injection.applies_to(init) or not (gets_secret or names_secret):
+        return False
+
+    context = mapping(init, "securityContext")
+    if init.get("restartPolicy") or context.get("privileged") or mapping(context, "capabilities").get("add"):
+        return False  # It is a sidecar, or it can configure the pod's network.
+
+    volumes = [each for each in mappings(pod, "volumes") if _READ_ONLY_VOLUMES.isdisjoint(each)]
+    written = {text(each, "name") for each in mappings(init, "volumeMounts") if not each.get("readOnly")}
+    others = [
+        each for each in (*mappings(pod, "initContainers"), *mappings(pod, "containers")) if each != init
+    ]
+    read = {text(mount, "name") for each in others for mount in mappings(each, "volumeMounts")}
+    return not written & read & {text(each, "name") for each in volumes}
 
 
 def label_patches(workload: Manifest) -> list[Patch]:

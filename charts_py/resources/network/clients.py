@@ -111,8 +111,7 @@ def manifests(region: Region, server: Server, client: Client, *, egress: bool) -
     blocks all their other outgoing traffic.
     """
     workload = client.workload
-    # Kinds and namespaces contain no dots, so different workloads never share a policy name.
-    client_name = f"{workload.name}.{workload.kind.lower()}"
+    client_name = _client_name(workload)
     inbound = f"{server.name}-from-{client_name}.{workload.namespace}"
     pods = {"matchLabels": dict(client.selector)}
     source = policies.pod_peer(workload.namespace, dict(client.selector))
@@ -141,6 +140,18 @@ def manifests(region: Region, server: Server, client: Client, *, egress: bool) -
             _object("security.istio.io/v1", "AuthorizationPolicy", server.namespace, inbound, spec)
         )
     return objects
+
+
+def _client_name(workload: ObjectId) -> str:
+    """Kinds and namespaces contain no dots, so different workloads never share a policy name."""
+    return f"{workload.name}.{workload.kind.lower()}"
+
+
+def is_policy_of(policy: ObjectId, workload: ObjectId) -> bool:
+    """Return whether an object is named like one of the workload's `manifests`."""
+    name = _client_name(workload)
+    is_outbound = policy.namespace == workload.namespace and policy.name.startswith(f"{name}-to-")
+    return is_outbound or policy.name.endswith(f"-from-{name}.{workload.namespace}")
 
 
 def needs_egress(
