@@ -211,15 +211,28 @@ def source_at(identity: ObjectId, action: Action, field: str, line: Line) -> App
 
 
 def with_app_causes(
-    findings: Iterable[Finding], sources: Collection[AppSource], without_app: Iterable[Finding]
+    findings: Iterable[Finding],
+    sources: Collection[AppSource],
+    without_app: Iterable[Finding],
+    hand_written: Collection[ObjectId],
 ) -> list[Finding]:
-    """Return the findings, with a line of the app for those that the region does not have without it."""
+    """Return the findings, with a line of the app for those that the region does not have without it.
+
+    A `hand_written` object has its own line, which is better than a guess.
+    """
     baseline = {(finding.rule, finding.object, finding.field) for finding in without_app}
     by_object = group_by(sources, lambda source: source.object)
     result = []
     for finding in findings:
         is_new = (finding.rule, finding.object, finding.field) not in baseline
-        result.append(with_app_cause(finding, by_object.get(finding.object, sources)) if is_new else finding)
+        candidates = sources
+        if finding.object in by_object:
+            candidates = by_object[finding.object]
+        elif finding.object in hand_written:
+            candidates = [
+                each for each in sources if finding.target and each.object.name == finding.target.name
+            ]
+        result.append(with_app_cause(finding, candidates) if is_new else finding)
     return result
 
 

@@ -36,6 +36,7 @@ _DERIVED_FIELDS = frozenset(
         "listed_add_ons",
         "has_gateways",
         "is_postgresql_origin",
+        "is_postgresql_replaced",
         "add_on_objects",
         "synced_by_argocd",
         "separate_applications",

@@ -316,6 +316,9 @@ class Region(FleetSettings):
     is_postgresql_origin: bool | None = optional(
         "Whether another region replicates this region's PostgreSQL, or was promoted from it.", "false"
     )
+    is_postgresql_replaced: bool | None = optional(
+        "Whether another region was promoted from this region's PostgreSQL.", "false"
+    )
     position: int = setting("Zero-based index of the region in the fleet file.", default=0, minimum=0)
     members: tuple[ClusterRegion, ...] = setting(
         "All regions of the environment. Set only in the home region, whose cluster holds the "
@@ -365,6 +368,12 @@ class Region(FleetSettings):
     def path(self) -> str:
         """`ENVIRONMENT/REGION`, as in findings and in the paths under `generated/`."""
         return f"{self.environment}/{self.name}"
+
+    @property
+    def is_postgresql_primary(self) -> bool:
+        """Whether the region's PostgreSQL is neither a standby nor replaced by a promoted one."""
+        is_source = self.postgresql is not None and self.postgresql.replica_of is None
+        return is_source and not self.is_postgresql_replaced
 
     @property
     def kube_context(self) -> str:

@@ -19,6 +19,7 @@ def link_regions(regions: Sequence[Region], home: str) -> tuple[Region, ...]:
     vm_hosts = _vm_hosts_by_target(regions)
     archives = {region.name: archive for region in regions if (archive := local_archive(region))}
     origins = {region.postgresql.origin for region in regions if region.postgresql}
+    replaced = {region.postgresql.promoted_from for region in regions if region.postgresql}
 
     linked = []
     for region in regions:
@@ -32,6 +33,8 @@ def link_regions(regions: Sequence[Region], home: str) -> tuple[Region, ...]:
             region = replace(region, postgresql_origin=archives.get(region.postgresql.origin))
         if region.name in origins:
             region = replace(region, is_postgresql_origin=True)
+        if region.name in replaced:
+            region = replace(region, is_postgresql_replaced=True)
         if region.name == home:
             region = replace(region, members=tuple(map(_cluster_member, regions)))
         linked.append(region)

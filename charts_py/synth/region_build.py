@@ -142,7 +142,7 @@ def _validate_with_app(
             without_app = []
             if any(finding.object not in built.created for finding in findings):
                 without_app = region_findings(region, builder.region(region, None), schemas, memo)
-            findings = with_app_causes(findings, built.sources, without_app)
+            findings = with_app_causes(findings, built.sources, without_app, user_objects(region))
         results[region.path] = RegionResult(built=built, findings=[*findings, *built.custom_findings])
     return results
 

@@ -4,6 +4,7 @@ import pytest
 import yaml
 
 from charts_py.contract.exposure import host_name
+from charts_py.resources.network import dns
 from tests.fakes.exposed_fleet import (
     EXPOSE,
     HOST,
@@ -160,6 +161,59 @@ def test_only_one_region_may_publish_a_host_and_a_kept_gateway_yields_to_it(tmp_
     fleet.set_teams(shop=f'region.name == "two" and {EXPOSE}')
     fleet.commit()
     assert fleet.grants("one") == {}
+
+
+def test_record_follows_the_promotion_of_a_standby(tmp_path):
+    call = f'app.core.mesh.expose(web, host="{HOST}", publish=region.is_postgresql_primary)'
+    fleet = ExposedFleet.with_teams(tmp_path, shop=call)
+
+    def is_published(region):
+        (file,) = tmp_path.glob(f"generated/lab/{region}/core/app/shop/Gateway*")
+        return not dns.is_ignored(fleet.read(file))
+
+    for key, expected in (("replicaOf", [True, False]), ("promotedFrom", [False, True])):
+        with fleet.editing() as settings:
+            settings["regions"] = [
+                {
+                    "name": name,
+                    "backup": {"enabled": True, "bucket": {"name": f"acme-{name}", "region": "us-east-1"}},
+                    "postgresql": {key: "one"} if name == "two" else {},
+                }
+                for name in ("one", "two")
+            ]
+        fleet.commit()
+        assert [is_published("one"), is_published("two")] == expected
+
+
+def test_other_team_cannot_point_an_exposed_host_elsewhere(tmp_path):
+    def endpoint(name, record_type):
+        record = {"dnsName": f"{HOST}.", "recordType": record_type, "targets": ["192.0.2.1"]}
+        return manifest("externaldns.k8s.io/v1alpha1", "DNSEndpoint", f"blog/{name}", {"endpoints": [record]})
+
+    alias = manifest("v1", "Service", "blog/alias", {"type": "ExternalName", "externalName": "example.org"})
+    alias["metadata"]["annotations"] = {"external-dns.kubernetes.io/hostname": f"blog.example.com, {HOST}"}
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
+    fleet.set_directory(
+        "blog", *team_objects("blog"), endpoint("address", "A"), endpoint("text", "TXT"), alias
+    )
+
+    error = synth_error(fleet)
+    assert "host-published-twice: DNSEndpoint.externaldns.k8s.io blog/address" in error
+    assert "host-published-twice: Service blog/alias" in error
+    assert "blog/text" not in error
+
+    fleet.set_teams(shop=EXPOSE.replace(")", ", publish=False)"))
+    assert novacron(fleet, "synth").returncode == 0
+
+
+def test_error_about_a_hand_written_route_names_its_own_file(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
+    fleet.set_directory("blog", *team_objects("blog"), virtual_service("blog/public", HOST, "public"))
+
+    error = synth_error(fleet).partition("warning:")[0]
+    assert "host-taken" in error
+    assert "fleet/manifests/lab/blog/" in error
+    assert "fleet/app/main.py" not in error
 
 
 def test_two_environments_cannot_publish_one_host(tmp_path):

@@ -7,10 +7,11 @@ external-dns has routing policies only for Route 53. With another provider, the 
 
 from __future__ import annotations
 
-from typing import Any, Final
+from collections.abc import Iterator
+from typing import Any, Final, NamedTuple
 
 from charts_py.contract import names
-from charts_py.contract.accessors import string_map
+from charts_py.contract.accessors import entries, string_map, text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import SharedName
@@ -28,6 +29,9 @@ def _annotation(name: str, value: str) -> dict[str, str]:
 
 
 IGNORE_ANNOTATIONS: Final = _annotation("controller", "none")
+
+_ADDRESS_TYPES: Final = ("A", "AAAA", "CNAME", "NS")
+"""The types of records that decide where a host's clients connect."""
 
 TTL_SECONDS: Final = 60
 """The TTL of the shared record. Clients can use a region for this long after its health check fails."""
@@ -70,6 +74,33 @@ def is_ignored(manifest: Manifest) -> bool:
 
 def has_routing_policy(manifest: Manifest) -> bool:
     return bool(_annotated_value(manifest, "set-identifier"))
+
+
+class Record(NamedTuple):
+    """A host to which external-dns gives an address."""
+
+    host: str
+    field: str
+    has_routing_policy: bool
+
+
+def declared_records(manifest: Manifest) -> Iterator[Record]:
+    """Yield the records of an object's annotations or endpoints. A Gateway's servers add further ones."""
+    if manifest["kind"] == "DNSEndpoint":
+        for field, endpoint in entries(manifest, "spec.endpoints[]"):
+            if text(endpoint, "recordType").upper() in _ADDRESS_TYPES:
+                host = _normalized(text(endpoint, "dnsName"))
+                yield Record(host, f"{field}.dnsName", bool(text(endpoint, "setIdentifier")))
+    elif manifest["kind"] in ("Service", "Gateway") and not is_ignored(manifest):
+        annotations = string_map(manifest, "metadata", "annotations")
+        keys = (*_annotation("hostname", ""), *_annotation("internal-hostname", ""))
+        hosts = {_normalized(host) for key in keys for host in annotations.get(key, "").split(",")}
+        for host in sorted(hosts - {""}):
+            yield Record(host, "metadata.annotations", has_routing_policy(manifest))
+
+
+def _normalized(host: str) -> str:
+    return host.strip().lower().removesuffix(".")
 
 
 def _annotated_value(manifest: Manifest, name: str) -> str | None:
