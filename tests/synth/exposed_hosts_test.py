@@ -127,6 +127,15 @@ def test_shared_host_outlives_the_chart_that_had_its_gateway(tmp_path):
     assert kinds(fleet, "one/core/app/blog") == ["Certificate", "Gateway", "VirtualService"]
 
 
+def test_removed_path_of_a_shared_host_breaks_no_reference(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE, blog=API_PATH)
+
+    fleet.set_teams(shop=EXPOSE, blog="")
+    fleet.commit()
+
+    assert fleet.risks() == [("warning", "access-kept"), ("warning", "route-removed")]
+
+
 def test_host_that_changes_its_owner_revokes_the_kept_claim_and_is_reported(tmp_path):
     fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE, blog="")
 

@@ -23,6 +23,8 @@ _PROVIDER_KINDS: Final = (
     *(f"{kind}.cert-manager.io" for kind in ("ClusterIssuer", "Issuer")),
 )
 _ANY_NAMESPACE: Final = "*"
+_RBAC_KINDS: Final = ("ServiceAccount", "User", "Group", "Role", "ClusterRole")
+"""A reference to one of these does not mean the Secret that often has the same name."""
 
 
 _IN_USE: Final = Finding(
@@ -131,6 +133,8 @@ def _mentions(cluster: ClusterChange) -> dict[tuple[str, str], ObjectId]:
             continue
         is_workload = qualified_kind(identity) in POD_KINDS
         for path, fields in walk_mappings(manifest):
+            if path and fields.get("kind") in _RBAC_KINDS:
+                continue
             for key, value in fields.items():
                 if not _may_name_secret(f"{path}.{key}".lower(), is_workload=is_workload):
                     continue

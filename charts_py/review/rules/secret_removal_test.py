@@ -17,6 +17,12 @@ NEIGHBORS = [
     workload("web", "containers: [{name: web}]"),
     manifest("Service", "web", "spec: {selector: {app: web}}"),
     workload("shop", READS_SECRET, namespace="other"),
+    manifest(
+        "RoleBinding.rbac.authorization.k8s.io",
+        "reader",
+        "{roleRef: {kind: Role, name: web}, subjects: [{kind: ServiceAccount, name: web, namespace: shop}]}",
+        "other",
+    ),
 ]
 
 

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import entries, mapping, mappings, number, string_map, text, texts, walk
+from charts_py.contract.exposure import exposure_of
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId, object_id
 from charts_py.validation.checks.cluster_view import ClusterView
@@ -191,6 +192,8 @@ def _destinations(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
 def virtual_service_destination_missing(view: ClusterView) -> Iterator[Finding]:
     """Every Service, ServiceEntry or delegate to which a VirtualService routes exists."""
     for owner, manifest in view.of_kinds(VIRTUAL_SERVICE):
+        if exposure_of(manifest) is not None:
+            continue  # A claim of `expose` outlasts its route, for a rollback.
         for field, delegate in delegates(owner, manifest).items():
             yield from view.check_reference(owner, field, VIRTUAL_SERVICE, delegate.namespace, delegate.name)
     for owner, field, destination in _destinations(view):
