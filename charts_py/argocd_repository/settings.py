@@ -18,7 +18,7 @@ from charts_py.contract.settings.waiver import Waiver
 from charts_py.contract.text_encoding import decode
 from charts_py.contract.third_party import DEFAULT_KUBERNETES, KUBERNETES_VERSIONS
 from charts_py.contract.version_order import version_numbers
-from charts_py.contract.waivers import CHANGE_RISK_MESSAGE, is_change_risk
+from charts_py.contract.waivers import CHANGE_RISK_MESSAGE, is_for_one_change
 from charts_py.fleet.problem import FleetError, file_problem
 from charts_py.fleet.schema_problems import find_schema_problems
 from charts_py.fleet.yaml_reader import read_yaml
@@ -97,7 +97,7 @@ def parse_settings(content: bytes | None, *, is_base: bool = False) -> Settings:
     # The base commit of an upgrade still has such waivers, and its other settings must apply.
     outdated = []
     for position, waiver in enumerate(settings.waivers):
-        if is_change_risk(waiver.rule):
+        if is_for_one_change(waiver):
             path = ("waivers", position, "rule")
             outdated.append(document.source.problem(document.root.mark_of(path), path, CHANGE_RISK_MESSAGE))
     if outdated and not is_base:

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from charts_py.contract.finding import Finding
+from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import WAIVERS
 from charts_py.contract.risks import RISK_DOCS, RiskRule
 from charts_py.contract.settings.waiver import Waiver
@@ -30,17 +31,20 @@ CHANGE_RISK_MESSAGE: Final = (
 )
 
 
-def is_change_risk(rule: str) -> bool:
-    return rule in RISK_DOCS and rule not in _STANDING_RISKS
+def is_for_one_change(waiver: Waiver) -> bool:
+    """Return whether an entry names a risk that only the waiver of a change accepts."""
+    if waiver.rule == RiskRule.OBJECT_REFUSED:
+        return ObjectId.read(waiver.object) is not None  # Otherwise it names a source.
+    return waiver.rule in RISK_DOCS and waiver.rule not in _STANDING_RISKS
 
 
 def find_waiver(waivers: Iterable[Waiver], rule: str, *names: str, today: datetime.date) -> Waiver | None:
     """Return the first waiver that accepts a rule today for one of the names of an object."""
-    if rule in UNWAIVABLE or is_change_risk(rule):
+    if rule in UNWAIVABLE:
         return None
 
     for waiver in waivers:
-        if waiver.matches(rule, *names) and not waiver.is_expired(today):
+        if waiver.matches(rule, *names) and not waiver.is_expired(today) and not is_for_one_change(waiver):
             return waiver
     return None
 

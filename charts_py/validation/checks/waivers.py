@@ -19,7 +19,7 @@ from charts_py.contract.waivers import (
     UNUSED,
     UNWAIVABLE,
     find_waiver,
-    is_change_risk,
+    is_for_one_change,
 )
 from charts_py.validation.checks.rule import Rule, RuleSeverity, suggest
 
@@ -84,18 +84,15 @@ def waiver_findings(
     """Return a finding for each expired or unused waiver. `subjects` includes the waived findings."""
     findings = []
     for waiver in waivers:
-        if is_change_risk(waiver.rule):
-            findings.append(_finding(cluster, UNUSED, waiver, f"{waiver.rule}: {CHANGE_RISK_MESSAGE}"))
-        if waiver.rule in RISK_DOCS:
-            continue  # Only the diff can tell whether a source still needs its waiver.
-
         matches = sum(waiver.matches(subject.rule, subject.name) for subject in subjects)
-        if waiver.is_expired(today):
+        if is_for_one_change(waiver):
+            findings.append(_finding(cluster, UNUSED, waiver, f"{waiver.rule}: {CHANGE_RISK_MESSAGE}"))
+        elif waiver.is_expired(today):
             findings.append(_finding(cluster, EXPIRED, waiver, _expired_message(waiver, matches)))
         elif waiver.rule in UNWAIVABLE:
             message = f"findings of {waiver.rule} cannot be waived. Fix the finding and remove the waiver."
             findings.append(_finding(cluster, UNUSED, waiver, message))
-        elif not matches:
+        elif not matches and waiver.rule not in RISK_DOCS:  # Only the diff knows whether a risk remains.
             findings.append(_finding(cluster, UNUSED, waiver, _unused_message(waiver, subjects)))
     return findings
 
@@ -110,7 +107,7 @@ def expiry_warnings(environments: Sequence[Environment], today: datetime.date) -
             file=file,
         )
         for file, waiver in _with_files(environments)
-        if waiver.rule not in RISK_DOCS
+        if not is_for_one_change(waiver)
         and not waiver.is_expired(today)
         and waiver.is_expired(today + EXPIRY_NOTICE)
     ]
@@ -126,7 +123,7 @@ def tolerated_expiries(environments: Sequence[Environment], today: datetime.date
             file=file,
         )
         for file, waiver in _with_files(environments)
-        if waiver.rule not in RISK_DOCS and waiver.is_expired(today)
+        if not is_for_one_change(waiver) and waiver.is_expired(today)
     ]
 
 

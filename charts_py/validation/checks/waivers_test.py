@@ -50,7 +50,9 @@ def test_expired_waiver_is_reported_and_suppresses_nothing() -> None:
     ]
 
 
-@pytest.mark.parametrize("rule", ["schema", "secret-missing", "role-subject-missing", "data-deleted"])
+@pytest.mark.parametrize(
+    "rule", ["schema", "secret-missing", "role-subject-missing", "data-deleted", "object-refused"]
+)
 def test_waiver_that_matches_nothing_is_reported_for_any_rule(rule: str) -> None:
     assert after_waivers([], waiver(rule=rule)) == [("waiver-unused", "test", OBJECT)]
 
@@ -73,6 +75,12 @@ def test_waiver_cannot_suppress_an_unwaivable_rule() -> None:
         ("duplicate-object", "test/one", OBJECT),
         ("waiver-unused", "test", OBJECT),
     ]
+
+
+@pytest.mark.parametrize("rule", ["not-evaluated", "object-refused", "value-unused"])
+def test_waiver_of_a_source_is_reported_only_after_it_expires(rule: str) -> None:
+    assert apply([], waiver(rule, "charts/web")) == []
+    assert [each.rule for each in apply([], waiver(rule, "charts/web", "2030-01-14"))] == ["waiver-expired"]
 
 
 def test_invalid_object_id_is_kept_as_the_name() -> None:
