@@ -21,6 +21,7 @@ from charts_py.contract.repository import ARGOCD, FORGOTTEN_FILE, GENERATED, lay
 from charts_py.contract.settings.delivery import REPOSITORY_ROOT
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd import argocd as argocd_files
+from charts_py.resources.argocd.add_ons import extra_namespaces
 from charts_py.resources.argocd.environment_order import EnvironmentOrder
 from charts_py.resources.argocd.layers import (
     LayerObjects,
@@ -357,7 +358,7 @@ def _check_argocd(fleet: _BuiltFleet, session: BuildSession) -> _ArgoCdOutput:
         if settings.project is not None:
             foreign_projects.add(settings.project)
 
-    findings = session.check_argocd(files, path_prefixes, foreign_projects)
+    findings = session.check_argocd(files, path_prefixes, foreign_projects, extra_namespaces(fleet.regions))
     return _ArgoCdOutput(findings=[_with_cause(finding, fleet.builds.values()) for finding in findings])
 
 

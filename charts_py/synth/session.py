@@ -18,7 +18,7 @@ from charts_py.synth.region_build import RegionResult, build_regions
 from charts_py.synth.regions import prepare_region
 from charts_py.synth.second_build import SecondBuild
 from charts_py.validation.checks import registry
-from charts_py.validation.checks.argocd_view import Files
+from charts_py.validation.checks.argocd_view import ChartNamespaces, Files
 from charts_py.validation.checks.memo import Memo
 from charts_py.validation.schemas.check import SchemaCheck
 
@@ -67,6 +67,10 @@ class BuildSession:
         return self.builder.argocd(manifests, release_programs)
 
     def check_argocd(
-        self, files: Files, path_prefixes: Collection[str], foreign_projects: Collection[str]
+        self,
+        files: Files,
+        path_prefixes: Collection[str],
+        foreign_projects: Collection[str],
+        chart_namespaces: ChartNamespaces,
     ) -> list[Finding]:
-        return registry.run_argocd(files, path_prefixes, foreign_projects)
+        return registry.run_argocd(files, path_prefixes, foreign_projects, chart_namespaces)

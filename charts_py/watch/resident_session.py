@@ -15,7 +15,7 @@ from charts_py.synth.progress import Progress
 from charts_py.synth.region_build import RegionResult, region_findings
 from charts_py.synth.second_build import SecondBuild
 from charts_py.synth.session import BuildSession
-from charts_py.validation.checks.argocd_view import Files, index_directories
+from charts_py.validation.checks.argocd_view import ChartNamespaces, Files, index_directories
 from charts_py.validation.checks.registry import argocd_instances
 
 if TYPE_CHECKING:
@@ -98,10 +98,23 @@ class ResidentSession(BuildSession):
         return self._argocd_build[1]
 
     def check_argocd(
-        self, files: Files, path_prefixes: Collection[str], foreign_projects: Collection[str]
+        self,
+        files: Files,
+        path_prefixes: Collection[str],
+        foreign_projects: Collection[str],
+        chart_namespaces: ChartNamespaces,
     ) -> list[Finding]:
         # These are the arguments of `ArgoView`, through which the rules see everything.
-        key = repr(argocd_instances(files)), index_directories(files), path_prefixes, foreign_projects
+        key = (
+            repr(argocd_instances(files)),
+            index_directories(files),
+            path_prefixes,
+            foreign_projects,
+            chart_namespaces,
+        )
         if self._argocd_findings is None or self._argocd_findings[0] != key:
-            self._argocd_findings = key, super().check_argocd(files, path_prefixes, foreign_projects)
+            self._argocd_findings = (
+                key,
+                super().check_argocd(files, path_prefixes, foreign_projects, chart_namespaces),
+            )
         return self._argocd_findings[1]

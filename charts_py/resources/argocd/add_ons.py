@@ -281,6 +281,15 @@ def charts_project(
     return argocd_object(argocd, "AppProject", project, spec)
 
 
+def extra_namespaces(regions: Iterable[Region]) -> dict[str, Sequence[str]]:
+    """Return the namespaces that each chart uses besides its own, by the name of its Application."""
+    return {
+        _application_name(region, chart): chart.extra_namespaces
+        for region in regions
+        for chart in _installed_charts(region)
+    }
+
+
 def _chart_grants(destination: Destination, chart: Chart) -> Grants:
     # Some charts also create roles in kube-system, for access to the API server's own settings.
     namespaces = (chart.namespace, names.KUBE_NAMESPACE, *chart.extra_namespaces)

@@ -25,6 +25,8 @@ ARGO_GROUP: Final = "argoproj.io"
 Files = Mapping[str, Sequence[Manifest]]
 """The objects in each file, keyed by the file's path in the repository."""
 
+ChartNamespaces = Mapping[str, Collection[str]]
+
 SyncedObject = tuple[str, ObjectId, bool]
 """The file of an object that Argo CD syncs, its identity, and whether it is encrypted with SOPS."""
 SyncedObjects = Sequence[SyncedObject]
@@ -89,6 +91,7 @@ class ArgoView:
         region: `<environment>/<region>` for a region's own Argo CD, or empty for the hub.
         path_prefixes: The paths by which Application sources refer to the fleet's directory.
         foreign_projects: The names of AppProjects that the user manages.
+        chart_namespaces: By Application name, the further namespaces in which its Helm chart has objects.
     """
 
     def __init__(
@@ -98,7 +101,9 @@ class ArgoView:
         region: str = "",
         path_prefixes: Collection[str] = (),
         foreign_projects: Collection[str] = (),
+        chart_namespaces: ChartNamespaces | None = None,
     ) -> None:
+        self.chart_namespaces: Final = chart_namespaces or {}
         self._path_prefixes: Final = path_prefixes
         self.foreign_projects: Final = foreign_projects
         self.region: Final = region

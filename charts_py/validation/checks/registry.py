@@ -17,7 +17,7 @@ from charts_py.contract.repository import ARGOCD
 from charts_py.resources.argocd import rollout
 from charts_py.resources.prerequisites.externals import externals
 from charts_py.validation.checks import dns_owners, gateway_ports, patches, standbys, synced_objects, waivers
-from charts_py.validation.checks.argocd_view import ArgoView, Files, index_directories
+from charts_py.validation.checks.argocd_view import ArgoView, ChartNamespaces, Files, index_directories
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.memo import Memo
 from charts_py.validation.checks.rule import Rule, RuleSeverity, rule, violation
@@ -267,7 +267,10 @@ def _apply_rules(cluster: str, rules: Sequence[Rule], view: Any) -> Iterator[Fin
 
 
 def run_argocd(
-    files: Files, path_prefixes: Collection[str] = (), foreign_projects: Collection[str] = ()
+    files: Files,
+    path_prefixes: Collection[str] = (),
+    foreign_projects: Collection[str] = (),
+    chart_namespaces: ChartNamespaces | None = None,
 ) -> list[Finding]:
     """Validate the objects of every Argo CD instance (under `argocd/`) against the files that they sync.
 
@@ -275,12 +278,13 @@ def run_argocd(
         files: All files, by their path relative to the fleet's directory.
         path_prefixes: The paths by which Argo CD refers to that directory, if it is not the Git root.
         foreign_projects: The names of AppProjects that the user manages.
+        chart_namespaces: As for `ArgoView`.
     """
     findings: list[Finding] = []
     directories = index_directories(files)
     for name, argocd_files in argocd_instances(files).items():
         region = "" if name == ARGOCD else name
-        view = ArgoView(argocd_files, directories, region, path_prefixes, foreign_projects)
+        view = ArgoView(argocd_files, directories, region, path_prefixes, foreign_projects, chart_namespaces)
         findings += _apply_rules(name, ARGOCD_RULES, view)
     return sorted(findings)
 

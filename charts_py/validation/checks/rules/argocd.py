@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
-from charts_py.contract import labels, selectors
+from charts_py.contract import labels, names, selectors
 from charts_py.contract.accessors import entries, mapping, mappings, text, texts, value_at, walk
 from charts_py.contract.finding import Finding
 from charts_py.contract.kinds import is_built_in
@@ -206,15 +206,13 @@ def _destination_grants(
 ) -> Iterator[_Grant]:
     used = set()
     for application in applications:
-        for namespace in view.namespaces(application):
+        for namespace in (*view.namespaces(application), *view.chart_namespaces.get(application.name, ())):
             used.add((*application.destination, namespace))
-    clusters = {application.destination for application in applications}
 
     for field, entry in entries(project, "destinations[]"):
-        allowed = set(literal_destinations(entry))
-        # The namespaces in a Helm chart are unknown, so a chart may need any of them in its cluster.
-        needed_by_chart = has_charts and any(each[:-1] in clusters for each in allowed)
-        is_needed = needed_by_chart or not used.isdisjoint(allowed)
+        # Some charts create a RoleBinding in kube-system, with which they read the API server's settings.
+        needed_by_chart = has_charts and text(entry, "namespace") == names.KUBE_NAMESPACE
+        is_needed = needed_by_chart or not used.isdisjoint(literal_destinations(entry))
         yield _Grant(field, entry, is_needed)
 
 

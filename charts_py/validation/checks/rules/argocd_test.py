@@ -202,6 +202,19 @@ def test_unneeded_or_wildcard_project_entry_is_reported(files, field, entry):
     assert_findings(files, "appproject-too-wide", ("core", field))
 
 
+def test_project_of_a_chart_may_allow_only_the_namespaces_that_the_chart_uses(files):
+    chart = {"repoURL": "https://git.example/n.git", "chart": "scaler"}
+    set_field(files[SET[0]][0], f"{SPEC}.source", chart)
+    for position, namespace in ((2, "metrics"), (3, "spare")):
+        set_field(
+            files[PROJECT[0]][0], f"spec.destinations[{position}]", {"name": "us", "namespace": namespace}
+        )
+
+    findings = run_argocd(files, chart_namespaces={"production-us": ["metrics"]})
+    too_wide = [each for each in findings if (each.rule, each.object.name) == ("appproject-too-wide", "core")]
+    assert [each.field for each in too_wide] == ["spec.destinations[3]"]
+
+
 def test_wildcard_blacklist_denies_every_namespaced_kind(files):
     project = files[PROJECT[0]][0]
     set_field(project, KINDS, DELETE)
