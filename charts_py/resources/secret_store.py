@@ -9,6 +9,8 @@ from charts_py.contract.region import Region
 
 _TEAM_MARKER: Final = "team__"
 """No other entry has two underscores in a row, because no Secret's name has two dots in a row."""
+HYPHENS: Final = "--"
+"""Separates the parts of a team's entry if the prefix has no underscore, which Azure Key Vault rejects."""
 
 
 def store_name(region: Region) -> str:
@@ -27,12 +29,22 @@ def remote_key(region: Region, name: str) -> str:
 
 
 def team_prefix(region: Region) -> str:
-    return remote_key(region, _TEAM_MARKER)
+    has_underscore = "_" in remote_key(region, "")
+    return remote_key(region, _TEAM_MARKER if has_underscore else f"team{HYPHENS}")
+
+
+def separator_after(prefix: str) -> str:
+    """Return the text between the namespace and the name in the entries that start with a `team_prefix`."""
+    return HYPHENS if prefix.endswith(HYPHENS) else "_"
 
 
 def team_entry(region: Region, namespace: str, name: str) -> str:
-    """Neither part can contain an underscore, so no two namespaces get the same entry."""
-    return f"{team_prefix(region)}{namespace}_{name}"
+    """The name cannot contain the separator, so no two namespaces get the same entry. Raises ValueError."""
+    prefix = team_prefix(region)
+    separator = separator_after(prefix)
+    if separator in name:
+        raise ValueError(f"invalid name {name!r}: {separator} separates the parts of the store's entries")
+    return f"{prefix}{namespace}{separator}{name}"
 
 
 def entry_source(region: Region, entry: str) -> dict[str, Any]:

@@ -24,7 +24,7 @@ from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.resources.admission import forbid_unless, validating_policy
-from charts_py.resources.secret_store import remote_key, store_name, team_prefix
+from charts_py.resources.secret_store import HYPHENS, remote_key, separator_after, store_name, team_prefix
 
 NAME: Final = "novacron-secret-store"
 GROUP: Final = "external-secrets.io"
@@ -42,7 +42,8 @@ _BORROWS_IDENTITY: Final = (
     "Operator, which can read every team's entries"
 )
 
-_ENTRY_SUFFIX: Final = "_[a-z0-9-]+"
+_ENTRY_SUFFIXES: Final = {"_": "_[a-z0-9-]+", HYPHENS: f"{HYPHENS}[a-z0-9]+(-[a-z0-9]+)*"}
+"""The pattern of an entry after its namespace, by separator."""
 _VERSION: Final = "[-_/A-Za-z0-9]*"
 """Google's provider puts the version into the entry's path, so it must not have dots."""
 
@@ -104,9 +105,13 @@ class Limits:
 
     store: str
     prefix: str
-    """The start of each team's entries, which continue with `NAMESPACE_NAME`."""
+    """The start of each team's entries, which continue with the namespace, a separator and the name."""
     others: Mapping[str, Sequence[str]]
     """By namespace, the entries that NovaCron itself reads there, such as a pull secret beside VMs."""
+
+    @property
+    def suffix(self) -> str:
+        return _ENTRY_SUFFIXES[separator_after(self.prefix)]
 
 
 def manifests(region: Region, secrets: Sequence[ExternalObject]) -> list[Manifest]:
@@ -126,7 +131,7 @@ def manifests(region: Region, secrets: Sequence[ExternalObject]) -> list[Manifes
     writes = {"apiVersions": ["*"], "operations": ["CREATE", "UPDATE"], "scope": "Namespaced"}
     rules = [{"apiGroups": [group], **writes, "resources": each} for group, each in resources.items()]
     expressions = {
-        _FOREIGN_ENTRY: _reads_own_entries_cel(),
+        _FOREIGN_ENTRY: _reads_own_entries_cel(limits),
         _WRITES_STORE: _pushes_elsewhere_cel(),
         _BORROWS_IDENTITY: _has_own_login_cel(),
     }
@@ -155,7 +160,8 @@ def problems(limits: Limits, manifest: Manifest) -> Iterator[str]:
     """Yield the reasons for which the policy denies an object of the operator in a team's namespace."""
     identity, spec = ObjectId.of(manifest), mapping(manifest, "spec")
     if identity.kind == "ExternalSecret" and not _reads_own_entries(limits, identity.namespace, spec):
-        yield f"{_FOREIGN_ENTRY}. Their names start with {limits.prefix}{identity.namespace}_"
+        start = f"{limits.prefix}{identity.namespace}{separator_after(limits.prefix)}"
+        yield f"{_FOREIGN_ENTRY}. Their names start with {start}"
     if identity.kind == "PushSecret" and not _pushes_elsewhere(limits, spec):
         yield _WRITES_STORE
     if not _has_own_login(identity.kind, spec):
@@ -172,7 +178,7 @@ def _reads_own_entries(limits: Limits, namespace: str, spec: Mapping[str, Any]) 
 
     def is_own(remote: Mapping[str, Any]) -> bool:
         key = text(remote, "key")
-        is_teams = re.fullmatch(f"{re.escape(limits.prefix + namespace)}{_ENTRY_SUFFIX}", key) is not None
+        is_teams = re.fullmatch(f"{re.escape(limits.prefix + namespace)}{limits.suffix}", key) is not None
         has_plain_version = re.fullmatch(_VERSION, text(remote, "version")) is not None
         return has_plain_version and (is_teams or key in limits.others.get(namespace, ()))
 
@@ -180,13 +186,13 @@ def _reads_own_entries(limits: Limits, namespace: str, spec: Mapping[str, Any]) 
     return all(map(is_own, [*(mapping(each, "remoteRef") for each in data), *extracted]))
 
 
-def _reads_own_entries_cel() -> str:
+def _reads_own_entries_cel(limits: Limits) -> str:
     data, data_from = "object.?spec.?data.orValue([])", "object.?spec.?dataFrom.orValue([])"
     uses_store = (
         f"{_is_store_cel('object.?spec.?secretStoreRef')} "
         f"|| ({data} + {data_from}).exists(item, {_is_store_cel('item.?sourceRef.?storeRef')})"
     )
-    is_teams = f"remote.key.matches('^' + variables.prefix + request.namespace + '{_ENTRY_SUFFIX}$')"
+    is_teams = f"remote.key.matches('^' + variables.prefix + request.namespace + '{limits.suffix}$')"
     is_other = "remote.key in variables.others[?request.namespace].orValue([])"
     is_own = f"remote.?version.orValue('').matches('^{_VERSION}$') && ({is_teams} || {is_other})"
     remotes = f"{data}.map(item, item.remoteRef) + {data_from}.map(item, has(item.extract), item.extract)"

@@ -28,14 +28,14 @@ def _is_generated(region: Region, manifest: Manifest) -> bool:
 
 
 def _manifests(region: Region, account: Account) -> list[Manifest]:
-    if account.service == STORE_SERVICE:
-        return store_entries.manifests(region, account)
     if account.service == "redis":
         return redis.manifests(account)
     try:
+        if account.service == STORE_SERVICE:
+            return store_entries.manifests(region, account)
         return postgresql.manifests(region, account)
     except ValueError:
-        return []  # The role's name is reserved.
+        return []  # No call accepts this name.
 
 
 def _contents(external: Manifest) -> dict[str, Any]:
