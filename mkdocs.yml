@@ -46,6 +46,7 @@ nav:
           - guides/environment-order.md
           - guides/contexts.md
           - guides/rollout-status.md
+          - guides/freezes.md
           - guides/migrate-applications.md
           - guides/team-applications.md
           - guides/shared-clusters.md

@@ -7,7 +7,7 @@ import time
 from contextlib import closing
 from dataclasses import replace
 from datetime import UTC, datetime
-from functools import partial
+from functools import cache, partial
 
 from charts_py import contexts
 from charts_py.commands import exit_codes, hub_options
@@ -16,6 +16,7 @@ from charts_py.contract.manifest import Manifest, ObjectId, object_id
 from charts_py.hub import checks, report
 from charts_py.hub.application import LiveApplication
 from charts_py.hub.client import open_hub
+from charts_py.hub.closed_periods import freeze_lines, with_sync_window
 from charts_py.hub.commits import Checkout
 from charts_py.hub.diagnosis.inspector import Inspector, inspection_deadline
 from charts_py.hub.files import HubFiles, read_hub_files
@@ -86,6 +87,8 @@ def run(arguments: argparse.Namespace) -> int:
             selected = [
                 changes.with_change(each, all_rollouts) for each in select(all_rollouts, selection, goal)
             ]
+            read_project, now = cache(hub.project), datetime.now(UTC)
+            selected = [with_sync_window(each, read_project, now) for each in selected]
             return inspector.poll([rollbacks.with_exposures(rollout) for rollout in selected])
 
         rollouts = read_all(live)
@@ -153,7 +156,7 @@ def _print_report(
     else:
         summary = _summary(goal, selection, skipped, is_waiting=bool(waiting), is_reliable=is_reliable)
         overrides = report.override_lines(rollouts, now)
-        details = [*overrides, *waiting, *report.approval_lines(rollouts)]
+        details = [*freeze_lines(rollouts), *overrides, *waiting, *report.approval_lines(rollouts)]
         print_output("\n".join([report.region_table(rollouts), "", *details, summary]).rstrip())
     return is_complete
 

@@ -149,6 +149,9 @@ APPROVAL: Final = "novacron.io/approval"
 APPROVED: Final = "novacron.io/approved"
 """Set on a region's Application by `novacron approve`: the one change that may pass, as `CURRENT..NEW`."""
 
+FREEZES: Final = "novacron.io/freezes"
+"""On a region's Application: the freezes of its environment, as in `NAME,START,END,ZONE;NAME,...`."""
+
 OVERRIDE: Final = "novacron.io/override"
 """On a region's Application: the commit that it runs, regardless of the order and the soak."""
 

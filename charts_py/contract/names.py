@@ -244,6 +244,11 @@ def charts_application(environment: str) -> str:
     return f"{PRODUCT}-{environment}-{APP_PART}-charts"
 
 
+def add_ons_application(environment: str) -> str:
+    """Return the name of the Application that creates the add-ons of an environment with freezes."""
+    return f"{PRODUCT}-{environment}-{ADD_ONS}-charts"
+
+
 def argocd_application(part: str) -> str:
     """Return the name of a layer's root Application, as in `argocd app sync novacron-core`."""
     return f"{PRODUCT}-{part}"

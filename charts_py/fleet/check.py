@@ -25,6 +25,7 @@ from charts_py.fleet.app_values import FleetValues, ValuesOrigin
 from charts_py.fleet.coercion import coerce_types
 from charts_py.fleet.file_rules import cross_region_findings, file_findings
 from charts_py.fleet.fleet_schema import fleet_file_schema
+from charts_py.fleet.freeze_rules import freeze_findings
 from charts_py.fleet.layer_rules import layer_findings
 from charts_py.fleet.merge import build_environment, merged_settings
 from charts_py.fleet.problem import SourceFile
@@ -82,7 +83,8 @@ def check_document(
     if not isinstance(root.value, dict):
         return tuple(problems)
 
-    for finding in (*runtime_findings(root.value), *layer_findings(root.value), *add_on_findings(root.value)):
+    checks = (runtime_findings, layer_findings, add_on_findings, freeze_findings)
+    for finding in [finding for check in checks for finding in check(root.value)]:
         mark = root.mark_of(finding.path)
         problems.append(source.problem(mark, finding.path, finding.message, nearest=finding.nearest))
         invalid_paths.add(finding.path)

@@ -7,10 +7,12 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from charts_py.contract.accessors import value_at
+from charts_py.contract.argocd import freezes
 from charts_py.contract.names import SNAPSHOT_CLASS
 from charts_py.contract.region import FleetSettings
 from charts_py.contract.schema.load import load, rule_violations
 from charts_py.contract.schema.patterns import AWS_REGION
+from charts_py.contract.schema.setting import to_plain_data
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.images import Images
 from charts_py.contract.settings.platform import SharedName
@@ -43,6 +45,9 @@ def file_findings(
     settings += [(("regions", position, "images"), each.get("images")) for position, each in regions.items()]
     for path, value in settings:
         without_nulls = deep_merge({}, value or {})  # Drops nulls, which only remove a default.
+        if "freezes" in without_nulls:
+            # An entry that has lost an invalid value cannot be loaded.
+            without_nulls["freezes"] = to_plain_data(freezes.of_fleet_file(data))
         for violation in rule_violations(load(ArgoCd if path[-1] == "argocd" else Images, without_nulls)):
             yield BrokenRule((*path, *violation.path), violation.message, scope=(*path, *violation.path[:-1]))
     yield from _duplicate_findings(regions)

@@ -250,6 +250,8 @@ _PATTERN_DESCRIPTIONS: Final[dict[str, str]] = {
         "a directory relative to the repository root, as in infra/platform, or `.` for the root"
     ),
     patterns.DURATION: "a whole number with the unit s, m, h or d, as in 10m or 0s",
+    patterns.WALL_CLOCK_TIME: "a date or a weekday, and a time, as in `2030-12-20 18:00` or `Fri 16:00`",
+    patterns.TIME_ZONE: "a time zone, as in Europe/Berlin or UTC",
     patterns.CLUSTER_ADDRESS: "a URL or an ARN, as in https://hub.example.com",
     patterns.KUBE_CONTEXT: "letters, digits and _@%+=:,./-, starting with a letter, a digit or _. For any "
     "other name, record an alias that you create with `kubectl config set-context`",

@@ -24,6 +24,7 @@ from charts_py.resources.argocd.projects import API_VERSION, Destination, Grants
 
 _HUB_DIRECTORIES: Final = ("applicationsets", rollout.DIRECTORY, INSTALL)
 _ROLLOUT_FILE: Final = re.compile(rf"{ARGOCD}/{rollout.DIRECTORY}/[^/]+/.+/{re.escape(rollout.FILE)}")
+_ADD_ON_ROLLOUT_FILE: Final = re.compile(rf"{ARGOCD}/{rollout.DIRECTORY}/[^/]+/{names.ADD_ONS}/[^/]+")
 _MIN_REGION_PATH_DEPTH: Final = 4
 """The minimum number of segments in the path of a file for a region's own Argo CD."""
 
@@ -35,6 +36,11 @@ def is_argocd_file(path: str) -> bool:
 
 def is_rollout_file(path: str) -> bool:
     return _ROLLOUT_FILE.fullmatch(path) is not None
+
+
+def is_in_rollout(path: str) -> bool:
+    """Return whether a file has regions' Applications that a rollout or the parent of add-ons creates."""
+    return is_rollout_file(path) or _ADD_ON_ROLLOUT_FILE.fullmatch(path) is not None
 
 
 def instance_of(path: str) -> str:
@@ -70,7 +76,7 @@ def _parse_file(path: str, content: bytes) -> Deployed:
         object_labels = mapping(manifest, "metadata", "labels")
         if labels.REGION not in object_labels:
             continue
-        application = _application(instance, manifest, in_rollout=path.endswith(rollout.FILE))
+        application = _application(instance, manifest, in_rollout=is_in_rollout(path))
         if object_labels.get(labels.PART) == names.ADD_ONS:
             add_ons[name] = application
             continue

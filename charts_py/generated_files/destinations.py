@@ -16,7 +16,7 @@ from charts_py.contract import names
 from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import ARGOCD, INSTALL, layer_directory
-from charts_py.generated_files.argocd_files import instance_of, is_argocd_file, is_rollout_file
+from charts_py.generated_files.argocd_files import instance_of, is_argocd_file, is_in_rollout
 from charts_py.resources.argocd.deployed import HUB, Deployed
 
 
@@ -164,7 +164,7 @@ def root_directory(path: str) -> str | None:
     segments = path.split("/")
     if segments[0] != ARGOCD:
         return None
-    if is_rollout_file(path):
+    if is_in_rollout(path):
         return f"{ARGOCD}/{_APPLICATION_SETS_DIR}/{segments[3]}"
     depth = 3 if segments[1] == _APPLICATION_SETS_DIR else 0 if instance_of(path) == HUB else 4
     return "/".join(segments[:depth]) if 0 < depth < len(segments) else None

@@ -6,13 +6,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from http import HTTPStatus
+from urllib.parse import quote
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, sequence
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.kubectl import ApiResponse, Kubectl, RequestSender
-from charts_py.resources.argocd.projects import applications_path
+from charts_py.resources.argocd.projects import API_VERSION, applications_path
 from charts_py.resources.prerequisites.prerequisites import AccessDenied, LookupResult
 
 
@@ -65,6 +66,9 @@ class HubClient:
         raise UserError(
             f"context {self.context} cannot {verb} the Application {name}: {response.problem}; {advice}"
         )
+
+    def project(self, name: str) -> LookupResult:
+        return self.get(f"/apis/{API_VERSION}/namespaces/{self.namespace}/appprojects/{quote(name, safe='')}")
 
     def events(self, uid: str) -> list[Manifest] | None:
         """Return the events of one Application, or None without the permission to list them."""

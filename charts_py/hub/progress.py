@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import text
-from charts_py.contract.argocd import order
+from charts_py.contract.argocd import freezes, order
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 from charts_py.hub.application import LiveApplication, RolloutBlocker
@@ -51,6 +51,7 @@ class Rollout:
     parent: LiveApplication | None
     """The Application that gives the regions their sources, or None if they follow the branch themselves."""
     obstacle: RolloutBlocker | None = None
+    frozen: freezes.Frozen | None = None
     overrides: Sequence[Override] = ()
     skipped: Sequence[LiveApplication] = ()
     """The overridden, held and lost regions that do not run the awaited commit."""
@@ -85,12 +86,13 @@ def find_rollouts(
         regions = [each for each in members if each.region]
         regions.sort(key=lambda each: each.wave)
         parent = next((each for each in members if not each.region), None)
-        if identity.layer == names.ADD_ONS:
+        if identity.layer == names.ADD_ONS and parent is None:
             parent = by_name.get(names.argocd_application(names.ADD_ONS))
         rollouts[identity] = Rollout(
             identity=identity,
             regions=regions,
             parent=parent,
+            frozen=_frozen(regions, now),
             overrides=find_overrides(regions, parent, has_mutating_policies=has_mutating_policies),
             skipped=[region for region in regions if _is_skipped(region, goal)],
         )
@@ -102,6 +104,12 @@ def _rollout_id(application: LiveApplication) -> RolloutId:
     if chart := application.label(labels.CHART):
         layer += f"/{chart}"
     return RolloutId(application.label(labels.ENVIRONMENT), layer)
+
+
+def _frozen(regions: Sequence[LiveApplication], now: datetime) -> freezes.Frozen | None:
+    """Read the freezes from Git, because a freeze keeps its own annotation from the live Applications."""
+    in_git = next((region.generated for region in regions if region.generated), None)
+    return freezes.frozen_at(freezes.of_application(in_git), now)
 
 
 def _is_skipped(region: LiveApplication, goal: Goal | None) -> bool:
@@ -161,6 +169,8 @@ def _region_obstacle(
         if region.override and not parent:
             return region.waiting("Argo CD has not removed its override yet")
         if parent and _awaits_source(region, parent, goal):
+            if rollout.frozen:
+                return region.waiting(f"it is {rollout.frozen}")
             earlier_regions = order.earlier_regions(region.manifest)
             after = text(region.generated or region.manifest, "metadata", "labels", labels.AFTER)
             earlier = rollouts.get(RolloutId(after, rollout.identity.layer)) if after else None

@@ -34,6 +34,7 @@ def to_json(rollout: Rollout, now: datetime) -> dict[str, Any]:
         "environment": rollout.identity.environment or None,
         "layer": rollout.identity.layer,
         "waiting_for": asdict(rollout.obstacle) if rollout.obstacle else None,
+        "freeze": rollout.frozen.to_json() if rollout.frozen else None,
         "regions": [_region_json(rollout, region) for region in rollout.regions],
         "overrides": [_override_json(override, now) for override in rollout.overrides],
         "skipped_regions": list(dict.fromkeys(region.region for region in rollout.skipped)),

@@ -131,11 +131,12 @@ def _without_records(version: Version) -> Version:
         if key in deployed.projects:
             projects[key] = deployed.projects[key]
 
-    needed = Deployed(
-        applications=applications,
-        add_ons={name: add_on for name, add_on in deployed.add_ons.items() if not add_on.is_emptied},
-        projects=projects,
-    )
+    add_ons = {}
+    for name, add_on in deployed.add_ons.items():
+        if not add_on.is_emptied:
+            add_ons[name] = replace(add_on, handovers=frozenset())
+
+    needed = Deployed(applications=applications, add_ons=add_ons, projects=projects)
     return replace(version, deployed=needed, paths=paths)
 
 

@@ -1,13 +1,17 @@
 """Argo CD evaluates the trigger for a stuck rollout, and Prometheus' engine evaluates the alert."""
 
 import json
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
 
 import pytest
 
 from charts_py.contract import labels
 from charts_py.contract.settings.delivery import ArgoCd
+from charts_py.contract.settings.freeze import Freeze
 from charts_py.resources.argocd import stuck_rollouts
+from charts_py.resources.argocd.freeze_alerts import frozen_applications
 from tests.harness.json_server import JsonServer
 from tests.harness.toolchain import BINARIES
 from tests.repository import run_program
@@ -60,6 +64,7 @@ def overridden(hours):
         ),
         pytest.param(REGION, lambda: health("Healthy", 90), False, id="soaking region"),
         pytest.param(PARENT, lambda: rejected("'novacron-region-order-argocd' denied"), False, id="soak"),
+        pytest.param(PARENT, lambda: rejected("'novacron-freezes-argocd' denied"), False, id="freeze"),
         pytest.param(REGION, lambda: error(1), False, id="brief error"),
         pytest.param(REGION, lambda: failed("Synced"), False, id="reverted failure"),
         pytest.param(LOST, lambda: error(90), False, id="lost region"),
@@ -166,8 +171,34 @@ OTHER_TEAM = {info("west"): ALWAYS, info("west", "Unknown").replace("novacron", 
     ],
 )
 def test_alert_fires_only_for_a_stuck_rollout(series, minute, fires, tmp_path):
+    check_alert(stuck_rollouts.alert_rule("argocd", [HUB]), series, minute, fires, tmp_path)
+
+
+@pytest.mark.validator
+@pytest.mark.parametrize("day", ["Thu", "1970-01-01"])
+@pytest.mark.parametrize(
+    ("environment", "series", "minute", "fires"),
+    [
+        pytest.param("lab", {**HEALTHY_REGIONS, BEHIND: ALWAYS}, 625, False, id="frozen"),
+        pytest.param("lab", {**HEALTHY_REGIONS, BEHIND: ALWAYS}, 635, True, id="no progress afterwards"),
+        pytest.param("lab", FREQUENT_MERGES, 800, False, id="rolling out afterwards"),
+        pytest.param("lab", UNHEALTHY, 31, True, id="unhealthy region"),
+        pytest.param("other", {**HEALTHY_REGIONS, BEHIND: ALWAYS}, 31, True, id="another environment"),
+    ],
+)
+def test_alert_ignores_the_time_that_a_rollout_spends_in_a_freeze(
+    day, environment, series, minute, fires, tmp_path
+):
+    """The series start at 09:00 in Tokyo, and the freeze ends 600 minutes later."""
+    freeze = Freeze(name="a", start=f"{day} 08:00", end=f"{day} 19:00", time_zone="Asia/Tokyo")
+    fleet = [SimpleNamespace(name=environment, argocd=replace(HUB, freezes=(freeze,)))]
+    rule = stuck_rollouts.alert_rule("argocd", [HUB], list(frozen_applications(fleet)))
+    check_alert(rule, series, minute, fires, tmp_path)
+
+
+def check_alert(rule, series, minute, fires, tmp_path):
     rules = tmp_path / "rules.json"
-    rules.write_text(json.dumps(stuck_rollouts.alert_rule("argocd", [HUB])["spec"]))
+    rules.write_text(json.dumps(rule["spec"]))
     has_fired = {
         "expr": 'count(last_over_time(ALERTS{alertstate="firing"}[1d]))',
         "eval_time": f"{minute}m",

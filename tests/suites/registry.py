@@ -125,6 +125,7 @@ SCENARIOS = [
         covers=[*ARGOCD, "charts_py/commands/approve.py", "charts_py/hub"],
     ),
     scenario("team-settings", "team_settings_scenario:run_team_settings", seconds=400, covers=[*ARGOCD]),
+    scenario("freezes", "freeze_scenario:run_freezes", seconds=170, covers=[*ARGOCD, "charts_py/hub"]),
     scenario(
         "shared-cluster",
         "shared_cluster_scenario:run_shared_cluster",

@@ -26,7 +26,7 @@ data:
       - novacron-stuck
       when: '!("novacron.io/region" in (app.metadata.labels ?? {})) && app.status?.operationState?.phase
         == "Running" && (app.status?.operationState?.retryCount ?? 0) >= 3 && any(app.status?.operationState?.syncResult?.resources
-        ?? [], .status == "SyncFailed" && !((.message ?? "") contains "novacron-region-order"))'
+        ?? [], .status == "SyncFailed" && !((.message ?? "") matches "novacron-region-order|novacron-freezes"))'
     - send:
       - novacron-old-override
       when: '"novacron.io/override" in (app.metadata.annotations ?? {}) && any(app.metadata.managedFields

@@ -86,6 +86,13 @@ PERIOD: Final = r"^[1-9][0-9]{0,3}[mhd]$"
 DURATION: Final = r"^[0-9]{1,4}[smhd]$"
 """A duration in seconds, minutes, hours or days, which can be zero."""
 
+WALL_CLOCK_TIME: Final = (
+    r"^(2[0-9]{3}-[0-9]{2}-[0-9]{2}|Mon|Tue|Wed|Thu|Fri|Sat|Sun) ([01][0-9]|2[0-3]):[0-5][0-9]$"
+)
+"""A date or a weekday, and a time of day."""
+
+TIME_ZONE: Final = r"^(UTC|[A-Z][A-Za-z]+(/[A-Z][-+_A-Za-z0-9]*){1,2})$"
+
 CLUSTER_ADDRESS: Final = r"^(https?://|arn:)[-A-Za-z0-9._:/\[\]]+$"
 """The `server` of a cluster in Argo CD. The managed Argo CD of EKS uses the cluster's ARN."""
 

@@ -21,6 +21,7 @@ from charts_py.contract.schema.patterns import (
 )
 from charts_py.contract.schema.setting import CelRule, optional, setting
 from charts_py.contract.settings import conditions
+from charts_py.contract.settings.freeze import Freeze
 from charts_py.contract.third_party import WITHOUT_MUTATING_POLICIES
 from charts_py.contract.version_order import version_numbers
 
@@ -70,6 +71,12 @@ class ArgoCd:
             path=("waveSizes",),
             message="with regionByRegion: false, all regions share one wave; remove one of the two settings",
             cel="self.regionByRegion || size(self.waveSizes) == 0",
+        ),
+        CelRule(
+            path=("freezes",),
+            message="an admission policy on the hub enforces freezes; use mode: hub with admissionPolicies, "
+            "or set syncWindows in argocd.layers.LAYER.project instead",
+            cel="(self.mode == 'hub' && self.admissionPolicies) || size(self.freezes) == 0",
         ),
         CelRule(
             path=("hubServer",),
@@ -145,6 +152,12 @@ class ArgoCd:
         "Applications, and receive each commit after all other regions.",
         default=(),
         only_if=(conditions.HUB_OR_RECOVERING,),
+    )
+    freezes: tuple[Freeze, ...] = setting(
+        "Periods in which no region of this environment gets a new commit or add-on version. Overrides and "
+        "self-heal continue.",
+        default=(),
+        max_items=50,
     )
     kubernetes: str | None = optional(
         "Kubernetes minor version of the cluster in which Argo CD runs. Before 1.36, some failed syncs need "

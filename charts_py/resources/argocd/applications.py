@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence, Sized
 from typing import Any, Final
 
 from charts_py.contract import labels, names
-from charts_py.contract.argocd import order
+from charts_py.contract.argocd import freezes, order
 from charts_py.contract.argocd.application import RESOURCES_FINALIZER
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
@@ -260,6 +260,7 @@ def rollout_applications(
         annotations, spec = application["metadata"]["annotations"], application["spec"]
         annotations[labels.SYNC_WAVE] = str(waves[layer.region.name])
         annotations |= argocd_rollout.PINNED_ANNOTATIONS | ordering
+        annotations |= freezes.to_annotations(argocd.freezes)
         if ordering:
             application["metadata"]["labels"] |= shard_label(layer.region.environment, layer.name)
         if layer.has_late_hooks:

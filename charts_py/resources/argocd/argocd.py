@@ -22,6 +22,8 @@ from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd import (
     add_on_order,
+    add_on_parents,
+    freeze_policy,
     handover,
     health,
     install,
@@ -71,6 +73,7 @@ Dependencies = Collection[tuple[str, str]]
 """Pairs of a chart's layer and the layer of a chart that it depends on."""
 
 _NOTHING_DEPLOYED: Final = Deployed()
+_HUB_ADD_ONS: Final = "applicationsets/add-ons"
 
 
 def files(
@@ -137,12 +140,13 @@ def layer_files(
         root = names.argocd_application(names.ADD_ONS)
         positions = add_on_order.grouped_positions(hub)
         add_ons = _add_on_files(
-            hub_settings, "applicationsets/add-ons", root, targets, deployed, namespaces, positions=positions
+            hub_settings, _HUB_ADD_ONS, root, targets, deployed, namespaces, positions=positions
         )
         result |= add_ons
         lost_regions.stop_waiting(hub, result.values())
         add_on_order.annotate(hub, add_ons.values())
     lost_regions.withdraw_dns_records(environments, result.values())
+    result = add_on_parents.with_parents(result, _HUB_ADD_ONS, hub, deployed)
     return result | _install_files(environments, layers) if result else {}
 
 
@@ -177,6 +181,7 @@ def _install_files(environments: Sequence[Environment], layers: Sequence[RegionL
             result[install.ORDER_FILE] += release_policies.release_policies(
                 namespace, has_mutating_policies=synced[0].has_mutating_policies
             )
+            result[install.FREEZES_FILE] += freeze_policy.freeze_policy(namespace)
     return {**result, **stuck_rollouts.files(environments)}
 
 
@@ -203,6 +208,7 @@ def _needs_application_health(environment: Environment) -> bool:
         return True  # A hub needs the check before it gets a second region, which would otherwise not wait.
     return (
         rolls_out(environment.argocd, environment.regions)
+        or bool(environment.argocd.freezes)
         or any(region.add_ons for region in environment.regions)
         or environment.regions[0].separate_applications
     )

@@ -12,7 +12,8 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Final
 
-from charts_py.contract import names
+from charts_py.contract import labels, names
+from charts_py.contract.accessors import text
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import application_directories
@@ -105,6 +106,14 @@ class Deployed:
                 waves.setdefault((environment, layer), {})[region] = application.rollout_wave
         return waves
 
+    def has_add_on_parent(self, environment: str) -> bool:
+        """Return whether the add-ons of an environment have left the root Application."""
+        moved = [each.definition for each in self.add_ons.values() if each.rollout_wave is not None]
+        return any(
+            each and text(each.manifest, "metadata", "labels", labels.ENVIRONMENT) == environment
+            for each in moved
+        )
+
     @cached_property
     def hub_regions(self) -> Mapping[str, set[str]]:
         """The regions that the hub syncs to each cluster, as `ENVIRONMENT/REGION`."""
@@ -127,7 +136,8 @@ def combined(versions: Iterable[Deployed]) -> Deployed:
     for version in versions:
         for directory, application in version.applications.items():
             applications[directory] = _latest(applications.get(directory), application)
-        add_ons |= version.add_ons
+        for name, add_on in version.add_ons.items():
+            add_ons[name] = _latest(add_ons.get(name), add_on)
         for key, grants in version.projects.items():
             projects[key] = projects.get(key, Grants()) | grants
     return Deployed(applications=applications, add_ons=add_ons, projects=projects)

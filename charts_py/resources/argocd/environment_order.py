@@ -33,7 +33,7 @@ class EnvironmentOrder:
         """Return whether a layer needs the IDs of its releases, and therefore a rollout."""
         argocd = self._environments[environment].argocd
         is_awaited = any(other.argocd.after == environment for other in self._environments.values())
-        return is_awaited or argocd.after is not None or argocd.needs_approval(layer)
+        return is_awaited or argocd.after is not None or argocd.needs_approval(layer) or bool(argocd.freezes)
 
     def _awaited_layers(self, environment: str, layer: str) -> list[RegionLayer]:
         """Return the layer in each region of the earlier environment, or [] if it does not wait."""

@@ -26,6 +26,8 @@ SYNCS_FILE: Final = "install/syncs.yaml"
 
 ORDER_FILE: Final = "install/region-order.yaml"
 
+FREEZES_FILE: Final = "install/freezes.yaml"
+
 # These two are YAML, but not manifests. kubectl skips them because of their extensions.
 HELM_VALUES_FILE: Final = "install/helm.values"
 OPERATOR_PATCH_FILE: Final = "install/operator.patch"

@@ -17,6 +17,8 @@ from charts_py.contract.argocd import order
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
+from charts_py.resources.argocd import freeze_policy
+from charts_py.resources.argocd.freeze_alerts import FrozenApplications, frozen_applications
 from charts_py.resources.argocd.projects import COMPONENT
 from charts_py.resources.monitoring import monitoring
 from charts_py.resources.objects import manifest
@@ -61,7 +63,7 @@ def files(environments: Sequence[Environment]) -> dict[str, list[Manifest]]:
     synced = [environment.argocd for environment in environments if environment.argocd.mode != "none"]
     for namespace in sorted({argocd.namespace for argocd in synced}):
         result[NOTIFICATION_FILE].append(notification_settings(namespace))
-        result[ALERT_FILE].append(alert_rule(namespace, synced))
+        result[ALERT_FILE].append(alert_rule(namespace, synced, list(frozen_applications(environments))))
     return result
 
 
@@ -124,8 +126,9 @@ def _stuck_condition() -> str:
 
 
 def _rejected_child_condition() -> str:
-    """Match a parent whose objects the hub rejects for another reason than the order of regions."""
-    rejected = f'.status == "SyncFailed" && !((.message ?? "") contains "{names.PRODUCT}-region-order")'
+    """Match a parent whose objects the hub rejects for another reason than the order or a freeze."""
+    policies = f"{names.PRODUCT}-region-order|{freeze_policy.NAME}"
+    rejected = f'.status == "SyncFailed" && !((.message ?? "") matches "{policies}")'
     return (
         f"!({_IS_REGION}) && {_KEEPS_FAILING} && any({_OPERATION}?.syncResult?.resources ?? [], {rejected})"
     )
@@ -141,11 +144,13 @@ def _old_override_condition() -> str:
     )
 
 
-def alert_rule(namespace: str, environments: Sequence[ArgoCd]) -> Manifest:
+def alert_rule(
+    namespace: str, environments: Sequence[ArgoCd], frozen: Sequence[FrozenApplications] = ()
+) -> Manifest:
     """Return a rule that names no region, so that branches which add regions merge without a conflict."""
     rule = {
         "alert": ALERT,
-        "expr": _alert_expression(namespace, environments),
+        "expr": _alert_expression(namespace, environments, frozen),
         "for": f"{SLOW_MINUTES}m",
         "labels": {"severity": "warning"},
         "annotations": {
@@ -163,11 +168,16 @@ def alert_rule(namespace: str, environments: Sequence[ArgoCd]) -> Manifest:
     )
 
 
-def _alert_expression(namespace: str, environments: Sequence[ArgoCd]) -> str:
+def _alert_expression(
+    namespace: str, environments: Sequence[ArgoCd], frozen: Sequence[FrozenApplications]
+) -> str:
     # Argo CD does not export an Application's labels by default. Parents deploy to its own namespace.
     region, parent = f'dest_namespace!="{namespace}"', f'dest_namespace="{namespace}"'
     settled = _applications('sync_status="Synced"', 'health_status="Healthy"', 'operation=""')
-    rollouts = _unfinished_parents(namespace, _IS_ROLLOUT)
+    resting = [f"({_applications(parent, *each.matchers)} and on () ({each.condition}))" for each in frozen]
+    unless_frozen = "".join(f" unless {parents}" for parents in resting)
+    rollouts = _unfinished_parents(namespace, _IS_ROLLOUT) + unless_frozen
+    parents = _unfinished_parents(namespace) + unless_frozen
 
     longest_soak = order.MAX_SOAKS * max(argocd.soak_seconds for argocd in environments)
     advanced = _synced_within(longest_soak + 60)
@@ -175,29 +185,29 @@ def _alert_expression(namespace: str, environments: Sequence[ArgoCd]) -> str:
     wave_seconds = 60 * SLOW_MINUTES + longest_soak
     most_waves = max(len(argocd.wave_sizes) or _MAX_WAVES for argocd in environments)
     awaited_waves = f"scalar(clamp(count(group by (dest_server) ({_info(region)})) - 1, 1, {most_waves}))"
-    finished_at = _last_finished(parent, within_seconds=(most_waves + 1) * wave_seconds)
+    finished_at = _last_finished(parent, resting, within_seconds=(most_waves + 1) * wave_seconds)
 
     causes = (
         f"{_applications(region)} unless {settled}",
         _applications(parent, 'sync_status="Unknown"'),
         f"group by (name) ({_with_layer(rollouts)} unless on (layer) {_with_layer(advanced)})",
         # The children of other parents cannot be recognized by their names.
-        f"{_unfinished_parents(namespace)} unless on () {advanced}",
+        f"{parents} unless on () {advanced}",
         # Frequent merges or self-heal keep the first regions syncing, while the last ones stay behind.
-        f"{_unfinished_parents(namespace)} and time() - {finished_at} > {wave_seconds} * {awaited_waves}",
+        f"{parents} and time() - {finished_at} > {wave_seconds} * {awaited_waves}",
         f"absent({_info()})",
     )
     return " or ".join(f"({cause})" for cause in causes)
 
 
-def _last_finished(parent: str, within_seconds: int) -> str:
-    """Select when each parent last updated all of its children, or otherwise when it was first seen."""
+def _last_finished(parent: str, resting: Sequence[str], within_seconds: int) -> str:
+    """Select when each parent was last frozen or updated all of its children, or else was first seen."""
     synced = _applications(parent, 'sync_status="Synced"')
     # A busy rollout starts its next commit without ever being Synced.
     completed = _synced_within(600, _IS_ROLLOUT)
     history = f"[{within_seconds}s:5m]"
     return (
-        f"(max_over_time((({synced} or {completed}) * time()){history}) "
+        f"(max_over_time((({' or '.join((synced, completed, *resting))}) * time()){history}) "
         f"or min_over_time(({_applications(parent)} * time()){history}))"
     )
 

@@ -196,7 +196,7 @@ def start_clusters(suite: Suite, name: str, setups: Collection[sources.Setup], s
     if sources.FEDERATION in features:
         planes[sources.KARMADA] = suite.start_cluster(f"{name}-{sources.KARMADA}")
         apply.apply_crds(planes[sources.KARMADA].kubectl, _load_crds(suite, _KARMADA_CRDS))
-    charts_url = stack.enter_context(_chart_repository(suite.supervisor.directory / f"{name}-charts"))
+    charts_url = stack.enter_context(chart_repository(suite.supervisor.directory / f"{name}-charts"))
     argocd = argo.start_argo(
         suite.supervisor,
         planes[EAST.cluster].kubectl,
@@ -267,7 +267,7 @@ class _QuietHandler(SimpleHTTPRequestHandler):
 
 
 @contextmanager
-def _chart_repository(directory: Path) -> Iterator[str]:
+def chart_repository(directory: Path) -> Iterator[str]:
     """Serve a Helm repository with a stand-in for one add-on's chart, and yield its URL."""
     (chart,) = next(add_on for add_on in ADD_ONS if add_on.field == "vertical_pod_autoscaler").charts
     metadata = {"apiVersion": "v2", "name": chart.name, "version": chart.version}

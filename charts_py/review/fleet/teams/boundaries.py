@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import cache, cached_property
+from itertools import chain
 
 from charts_py.contract import names
 from charts_py.contract.accessors import text
@@ -14,6 +15,8 @@ from charts_py.contract.repository import ARGOCD, path_in_region
 from charts_py.generated_files.argocd_files import instance_of
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile
+from charts_py.resources.argocd import rollout
+from charts_py.resources.argocd.deployed import HUB
 from charts_py.resources.argocd.projects import Grants
 from charts_py.review.fleet.overrides.pins import find_pins
 from charts_py.review.fleet.teams.projects import Boundary, project_risks
@@ -76,10 +79,12 @@ class TeamBoundaries:
         return risks if directory in self._edited_directories else _as_warnings(risks)
 
     def _read_add_on_namespaces(self, instance: str) -> set[str]:
-        directory = f"{ARGOCD}/{instance or 'applicationsets'}/{names.ADD_ONS}"
-        charts = [
-            each for each in self._lookup.in_directory(directory) if text(each, "spec", "source", "chart")
-        ]
+        directories = {f"{ARGOCD}/{instance or 'applicationsets'}/{names.ADD_ONS}"}
+        if instance == HUB:  # An environment with freezes has its own directory.
+            environments = {path.split("/")[1] for path in self._after.applications}
+            directories |= {f"{ARGOCD}/{rollout.directory(each, names.ADD_ONS)}" for each in environments}
+        objects = chain.from_iterable(map(self._lookup.in_directory, directories))
+        charts = [each for each in objects if text(each, "spec", "source", "chart")]
         return {text(each, "spec", "destination", "namespace") for each in charts}
 
     def _read_identities(self, directory: str) -> set[ObjectId]:
