@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -55,6 +56,7 @@ def build_report(
     from charts_py.inputs.documents import is_manifest_file
     from charts_py.review.fleet.add_on_upgrades import with_upgrade_risks
     from charts_py.review.fleet.overrides.rejected_images import review_new_images
+    from charts_py.review.fleet.timings import find_timings
     from charts_py.review.fleet.unread_files import unread_files
     from charts_py.review.review import sort_verdicts
 
@@ -80,6 +82,7 @@ def build_report(
         Report(
             not_evaluated=list(unread_files(files, destinations)),
             risks=list(argocd_setting_risks(sources)),
+            timings=find_timings(images.verdicts, destinations, sources.new_settings, datetime.now(UTC)),
             notes=images.notes,
         )
     )

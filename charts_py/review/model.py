@@ -21,6 +21,7 @@ from charts_py.review.change import Change, Operation
 from charts_py.review.helm_values import with_helm_values
 from charts_py.review.images import image_changes
 from charts_py.review.region_objects import RegionObjects
+from charts_py.review.timing import Timing
 from charts_py.review.unified_diff import CONTEXT_LINES, Line, object_diff
 
 
@@ -403,6 +404,8 @@ class Report:
     not_evaluated: Sequence[NotEvaluated] = ()
     risks: Sequence[Finding] = ()
     """The risks of the whole change, which belong to no single object."""
+    timings: Sequence[Timing] = ()
+    """When the environments of a fleet get the change."""
     base: str = "BASE"
     """The commit that the working tree was compared with."""
     directories: Sequence[str] = ("generated", "argocd")

@@ -1,13 +1,15 @@
-"""Warn about edits of a fleet file that free the waiting releases of every team. No I/O."""
+"""Warn about edits of a fleet file that free the waiting releases of every team."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from datetime import UTC, datetime
 from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, sequence, text, texts
+from charts_py.contract.argocd import freezes
 from charts_py.contract.finding import Finding
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.schema.patterns import DURATION
@@ -35,6 +37,9 @@ def weakened_rollout_risks(
 
 
 def _weakening_edits(old_file: Mapping[str, Any], new_file: Mapping[str, Any]) -> Iterator[str]:
+    if lifted := _lifted_freeze(old_file, new_file):
+        yield f"argocd.freezes ends {' and '.join(lifted.names)} early"
+
     old, new = _settings(old_file), _settings(new_file)
     old_order, new_order = _common_regions(old_file, new_file), _common_regions(new_file, old_file)
     if not rolls_out(old, old_order):
@@ -51,6 +56,12 @@ def _weakening_edits(old_file: Mapping[str, Any], new_file: Mapping[str, Any]) -
         yield "argocd.waveSizes puts regions into one wave that used to wait for each other"
     if _waits(new, old_order) - _waits(new, new_order):
         yield "the order of the regions changes"
+
+
+def _lifted_freeze(old_file: Mapping[str, Any], new_file: Mapping[str, Any]) -> freezes.Frozen | None:
+    now = datetime.now(UTC)
+    old, new = (freezes.frozen_at(freezes.of_fleet_file(file), now) for file in (old_file, new_file))
+    return None if new else old
 
 
 def _settings(file: Mapping[str, Any]) -> ArgoCd:

@@ -22,6 +22,7 @@ from charts_py.review.report.formats import (
     unevaluated_groups,
 )
 from charts_py.review.report.version_labels import LabelSplit, split_version_labels
+from charts_py.review.timing import statements
 from charts_py.review.unified_diff import Line
 
 StyledLine = tuple[str, str]
@@ -55,6 +56,7 @@ def console_lines(report: Report, *, full: bool = False) -> Iterator[StyledLine]
     yield from _other_files(report, limit)
     yield from (_line(f"note: {note}") for note in report.notes)
     yield from _waivers(report)
+    yield from (_line(f"when: {statement}") for statement in statements(report.timings))
     yield from _overview(report, limit)
     yield from (_risk_line(risk) for risk in report.risks)
     yield from _not_evaluated(report, limit)

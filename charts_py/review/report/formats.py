@@ -22,6 +22,7 @@ from charts_py.review.model import (
     Report,
     Verdict,
 )
+from charts_py.review.timing import statements
 
 SETTINGS_ADVICE: Final = (
     f"If these settings are true of your repository, merge them into {REVIEW_SETTINGS} first:"
@@ -122,6 +123,8 @@ def to_json(report: Report) -> dict[str, Any]:
     """Return the output of `--json`."""
     return {
         "summary": summary(report),
+        "when": statements(report.timings),
+        "timings": [timing.to_json() for timing in report.timings],
         "notes": list(report.notes),
         "not_evaluated": [
             {"file": each.file, "application": each.application, "reason": each.reason, "remedy": each.remedy}

@@ -27,6 +27,7 @@ from charts_py.review.report.formats import (
 )
 from charts_py.review.report.markup import cell, code, code_block, diff_block, html_code, prose
 from charts_py.review.report.version_labels import LabelSplit, split_version_labels
+from charts_py.review.timing import statements
 
 HEADING: Final = "### What this changes in the clusters"
 """Users' workflows find their previous comment by this first line, so it must not change."""
@@ -87,6 +88,8 @@ def markdown(report: Report, *, full: bool = False, url: str = "") -> str:
     by_severity = sorted(report.risks, key=lambda risk: risk.severity, reverse=True)
     dangers = [_risk_line(risk) for risk in by_severity if risk.severity is Severity.DANGER]
     remarks = [_risk_line(risk) for risk in by_severity if risk.severity is not Severity.DANGER]
+    if when := statements(report.timings):
+        remarks.insert(0, f"**When:** {prose(' '.join(when))}")
     if report.not_evaluated:
         remarks.append(_not_evaluated_section(report, names, space // 4))
     if report.suggested_settings:

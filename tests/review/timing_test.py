@@ -1,0 +1,129 @@
+"""`novacron diff` says when each environment gets a change."""
+
+import json
+from datetime import UTC, datetime, timedelta
+
+import pytest
+import yaml
+
+from tests.fakes.team_fleet import TeamFleet, config_map, fleet_file
+from tests.in_process_cli import novacron_output
+
+pytestmark = pytest.mark.slow
+
+AFTER_STAGING = "production waits until staging runs this commit healthily"
+
+
+def freeze(name, start_days):
+    start, end = (datetime.now(UTC) + timedelta(days=start_days + days) for days in (0, 2))
+    return {
+        "name": name,
+        "start": f"{start:%Y-%m-%d %H:%M}",
+        "end": f"{end:%Y-%m-%d %H:%M}",
+        "timeZone": "UTC",
+    }
+
+
+PAST, CURRENT, FUTURE = freeze("past", -9), freeze("current", -1), freeze("future", 9)
+FROZEN = f"production is frozen by current until {CURRENT['end']} (UTC)."
+
+
+def configure(fleet, environment, add_on="1", **argocd):
+    add_ons = {"certManager": {"values": {"cert-manager": {"release": add_on}}}}
+    settings = {"environment": environment, "regions": [environment], "applications": "separate"}
+    data = yaml.safe_load(fleet_file(**settings, addOns=add_ons))
+    data["argocd"] |= argocd
+    fleet.write(f"fleet/{environment}.yaml", yaml.safe_dump(data))
+
+
+def release(fleet, value, *teams, environment="_all"):
+    for team in teams:
+        manifest = yaml.safe_dump(config_map("default", team, value))
+        fleet.write(f"fleet/manifests/{environment}/{team}/objects.yaml", manifest)
+    return fleet.commit()
+
+
+def create(directory, **production):
+    fleet = TeamFleet.create(directory)
+    (directory / "fleet/lab.yaml").unlink()
+    configure(fleet, "staging")
+    configure(fleet, "production", **production)
+    release(fleet, "1", "shop", "search")
+    return fleet
+
+
+def report(fleet):
+    return json.loads(novacron_output(fleet, "diff", "HEAD^", "--json"))
+
+
+@pytest.mark.parametrize(
+    ("production", "expected"),
+    [
+        (
+            {"freezes": [PAST]},
+            ["production and staging change together, because none of them has argocd.after."],
+        ),
+        ({"after": "staging"}, ["staging changes first.", f"{AFTER_STAGING}."]),
+        (
+            {"after": "staging", "approval": True, "freezes": [CURRENT]},
+            ["staging changes first.", f"{AFTER_STAGING}, and then for an approval.", FROZEN],
+        ),
+        (
+            {"layers": {"app/shop": {"approval": True}}, "freezes": [FUTURE]},
+            [
+                "production (app/search) and staging change together, because none of them has argocd.after.",
+                "production (app/shop) waits for an approval.",
+                f"production is not frozen now, but waits during future ({FUTURE['start']} to "
+                f"{FUTURE['end']}, UTC).",
+            ],
+        ),
+        (
+            {"mode": "per-cluster", "revision": "stable"},
+            ["production changes when stable has this commit.", "staging changes when main has this commit."],
+        ),
+    ],
+)
+def test_diff_says_what_each_environment_waits_for(tmp_path, production, expected):
+    fleet = create(tmp_path, **production)
+    release(fleet, "2", "shop", "search")
+    assert report(fleet)["when"] == expected
+
+
+def test_every_format_has_the_statement_and_add_ons_wait_only_for_the_freeze(tmp_path):
+    production = {"after": "staging", "freezes": [CURRENT]}
+    fleet = create(tmp_path, **production)
+    configure(fleet, "production", add_on="2", **production)
+    release(fleet, "2", "shop")
+
+    timings = [(each["layers"], each["after"], bool(each["freeze"])) for each in report(fleet)["timings"]]
+    assert timings == [
+        (["add-ons"], None, True),
+        (["app/shop"], "staging", True),
+        (["app/shop"], None, False),
+    ]
+    assert f"when: {FROZEN}\n" in novacron_output(fleet, "diff", "HEAD^")
+    assert "**When:** staging changes first. " in novacron_output(fleet, "diff", "HEAD^", "--markdown")
+
+
+def test_change_of_one_environment_that_waits_for_nothing_has_no_statement(tmp_path):
+    fleet = create(tmp_path, after="staging", freezes=[CURRENT])
+    release(fleet, "1", "tools", environment="staging")
+    assert report(fleet)["when"] == []
+
+
+def test_override_passes_the_order_the_approval_and_the_freeze(tmp_path):
+    production = {"after": "staging", "approval": True, "freezes": [CURRENT]}
+    fleet = create(tmp_path, **production)
+    good = release(fleet, "2", "shop")
+    release(fleet, "3", "shop")
+    configure(fleet, "production", **production, layers={"app/shop": {"overrides": {"production": good}}})
+    fleet.commit()
+    assert report(fleet)["when"] == ["production gets its override without waiting."]
+
+
+@pytest.mark.parametrize(("remaining", "warns"), [([CURRENT], False), ([PAST, FUTURE], True)])
+def test_lifting_a_current_freeze_is_a_warning(tmp_path, remaining, warns):
+    fleet = create(tmp_path, freezes=[PAST, CURRENT, FUTURE])
+    configure(fleet, "production", freezes=remaining)
+    fleet.commit()
+    assert [risk["rule"] for risk in report(fleet)["risks"]] == (["rollout-weakened"] if warns else [])
