@@ -223,8 +223,10 @@ def test_diff_reviews_the_objects_of_the_chart_and_argo_cd_can_prune_them(fleet,
 
 
 @renders
-def test_team_cannot_enter_the_namespace_of_an_add_on_unnoticed(fleet, scaler):
+@pytest.mark.parametrize("freezes", ["", "{name: weekend, start: Fri 16:00, end: Mon 08:00, timeZone: UTC}"])
+def test_team_cannot_enter_the_namespace_of_an_add_on_unnoticed(fleet, scaler, freezes):
     set_add_ons(fleet, keda=scaler)
+    fleet.change(FLEET, "mode: hub", f"freezes: [{freezes}], mode: hub")
     fleet.change(FLEET, "existing:\n", "existing:\n    Namespace keda: Argo CD\n")
     fleet.set_objects(shop=[custom_resource("shop")])
     fleet.commit()
