@@ -25,7 +25,6 @@ from charts_py.inputs.git import find_git_root
 from charts_py.resources.argocd.add_ons import HelmRelease, chart_source, helm_release
 from charts_py.resources.prerequisites.region_add_ons import region_add_ons
 from charts_py.synth.add_on_checks import add_on_problem
-from charts_py.validation.schemas.served_apis import crd_apis
 
 if TYPE_CHECKING:
     from charts_py.renderers.repository import Repository
@@ -104,6 +103,9 @@ class _Renderer(ExitStack):
         self._renderings: dict[str, _Objects] = {}
 
     def objects_by_add_on(self, region: Region) -> dict[str, _Objects]:
+        # Imported here, because most fleets render nothing.
+        from charts_py.validation.schemas.served_apis import crd_apis
+
         releases = {release.chart.release_name: release for release in _releases(region)}
         alone = {key: self._objects(region, release, ()) for key, release in releases.items()}
 

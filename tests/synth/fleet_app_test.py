@@ -229,7 +229,7 @@ def test_style_finding_on_an_app_object_is_a_warning_with_its_line(quick):
         ),
         (
             [SETTINGS, "app.core.api.allow_from(settings)"],
-            "main.py:7:1: ClientError: ConfigMap novacron/settings has no pod template",
+            "main.py:7:1: ValueError: shop/s has no pod template",
         ),
         (
             [

@@ -124,7 +124,8 @@ def test_registry_without_the_runtime_gets_a_warning(warnings):
 
 def headlines(location):
     sources = read_sources(location)
-    return [headline(each) for each in (*ignored_setting_warnings(sources), *empty_key_warnings(sources))]
+    ignored = ignored_setting_warnings(sources, has_app=(location / "app/main.py").exists())
+    return [headline(each) for each in (*ignored, *empty_key_warnings(sources))]
 
 
 def test_example_fleets_get_no_warning():

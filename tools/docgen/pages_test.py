@@ -33,7 +33,10 @@ def test_cli_reference_does_not_depend_on_the_environment(generated, monkeypatch
 
 
 def schema_keys(schema, prefix=""):
-    for key, entry in schema.get("properties", {}).items():
+    entries = schema.get("properties", {})
+    if entries and (other := schema.get("additionalProperties")):
+        entries = {**entries, "NAME": other}
+    for key, entry in entries.items():
         yield prefix + key
         yield from schema_keys(entry.get("items", entry), f"{prefix}{key}{'[]' * ('items' in entry)}.")
 
