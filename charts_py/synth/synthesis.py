@@ -58,6 +58,7 @@ from charts_py.synth.run_warnings import RunWarnings
 from charts_py.synth.session import BuildSession
 from charts_py.synth.shared_clusters import shares_a_cluster
 from charts_py.synth.team_image_warnings import team_image_warnings
+from charts_py.synth.ungated_files import refuse_ungated_files
 from charts_py.synth.unpinned_charts import unpinned_chart_warnings
 from charts_py.validation.checks.waivers import expiry_warnings, tolerated_expiries
 from charts_py.validation.warnings import find_images, has_self_signed_agents, image_warnings, store_facts
@@ -216,6 +217,7 @@ def _write_tree(
     all_plans = _plan_writes(request, progress, tree)
     all_valid = not outcome.findings and not outcome.unusable
     plans = select_plans(all_plans, request.environment, all_valid=all_valid)
+    refuse_ungated_files(plans.values(), tree.units.get(ARGOCD, {}))
     for plan in plans.values():
         _record_changes(plan, outcome)
 
