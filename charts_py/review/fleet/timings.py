@@ -25,6 +25,8 @@ class _ChangedLayer(NamedTuple):
     rollout: Sequence[Manifest] = ()
     """The Applications of all regions. Only those of the first wave name what the layer waits for."""
     is_new: bool = False
+    follows_branch: bool = False
+    """Whether the region's Application is not pinned yet, so that it syncs this commit on its own."""
 
 
 def find_timings(
@@ -53,7 +55,9 @@ def _changed_layers(verdicts: Iterable[Verdict], destinations: Destinations) -> 
         rollout = [manifests[directory] for directory in directories]
         is_new = not any(directory in before.applications for directory in directories)
         for directory in changed.intersection(directories):
-            yield _ChangedLayer(name, manifests[directory], rollout, is_new)
+            old = before.applications.get(directory)
+            follows_branch = old is not None and old.rollout_wave is None and not old.override
+            yield _ChangedLayer(name, manifests[directory], rollout, is_new, follows_branch)
 
 
 def _environment_and_layer(directory: str) -> tuple[str, str]:
@@ -82,7 +86,7 @@ def _timing(layer: _ChangedLayer, fleet_file: Callable[[str], Mapping[str, Any]]
 
     approvals = {_annotation(each, labels.APPROVAL) for each in layer.rollout}
     periods = freezes.of_application(layer.application)
-    return replace(
+    gated = replace(
         timing,
         after=next(filter(None, (_label(each, labels.AFTER) for each in layer.rollout)), None),
         needs_approval=releases.EVERY_RELEASE in approvals
@@ -90,6 +94,7 @@ def _timing(layer: _ChangedLayer, fleet_file: Callable[[str], Mapping[str, Any]]
         frozen=freezes.frozen_at(periods, now),
         freezes=tuple(each for each in periods if not freezes.is_over(each, now)),
     )
+    return replace(timing, precedes_gates=True) if layer.follows_branch and gated != timing else gated
 
 
 def _label(application: Manifest | None, key: str) -> str:
