@@ -65,6 +65,9 @@ def overridden(hours):
         pytest.param(REGION, lambda: health("Healthy", 90), False, id="soaking region"),
         pytest.param(PARENT, lambda: rejected("'novacron-region-order-argocd' denied"), False, id="soak"),
         pytest.param(PARENT, lambda: rejected("'novacron-freezes-argocd' denied"), False, id="freeze"),
+        pytest.param(
+            PARENT, lambda: rejected("'novacron-region-order.release-argocd' denied"), False, id="approval"
+        ),
         pytest.param(REGION, lambda: error(1), False, id="brief error"),
         pytest.param(REGION, lambda: failed("Synced"), False, id="reverted failure"),
         pytest.param(LOST, lambda: error(90), False, id="lost region"),
@@ -193,6 +196,37 @@ def test_alert_ignores_the_time_that_a_rollout_spends_in_a_freeze(
     freeze = Freeze(name="a", start=f"{day} 08:00", end=f"{day} 19:00", time_zone="Asia/Tokyo")
     fleet = [SimpleNamespace(name=environment, argocd=replace(HUB, freezes=(freeze,)))]
     rule = stuck_rollouts.alert_rule("argocd", [HUB], list(frozen_applications(fleet)))
+    check_alert(rule, series, minute, fires, tmp_path)
+
+
+WAITING = {
+    **HEALTHY_REGIONS,
+    info("rollout"): "1+0x19 stale",
+    BEHIND: f"_x20 {ALWAYS}",
+    syncs("eu"): "1+0x17 2+0x900",
+    syncs("rollout"): "1+0x18 2+0x900",
+}
+"""One release finishes, and the next one waits from minute 20."""
+ADMITTED = WAITING | {syncs("eu"): "1+0x17 2+0x380 3+0x400"}
+"""The first region gets it at minute 400, and no other region follows."""
+
+
+@pytest.mark.validator
+@pytest.mark.parametrize(
+    ("environment", "gate", "series", "minute", "fires"),
+    [
+        pytest.param("lab", {"approval": True}, WAITING, 450, False, id="approval"),
+        pytest.param("lab", {"after": "dev"}, WAITING | BUSY_NEIGHBOR, 450, False, id="earlier environment"),
+        pytest.param("lab", {"approval": True}, ADMITTED | BUSY_NEIGHBOR, 485, False, id="soak afterwards"),
+        pytest.param("lab", {"approval": True}, ADMITTED, 500, True, id="no progress afterwards"),
+        pytest.param("lab", {"approval": True}, FREQUENT_MERGES, 420, True, id="starved"),
+        pytest.param("lab", {"after": "dev"}, UNHEALTHY, 31, True, id="unhealthy region"),
+        pytest.param("other", {"after": "lab"}, WAITING, 120, True, id="another environment"),
+    ],
+)
+def test_alert_ignores_the_wait_before_the_first_wave(environment, gate, series, minute, fires, tmp_path):
+    fleet = [SimpleNamespace(name=environment, argocd=replace(HUB, **gate))]
+    rule = stuck_rollouts.alert_rule("argocd", [HUB], gated=stuck_rollouts.gated_applications(fleet))
     check_alert(rule, series, minute, fires, tmp_path)
 
 

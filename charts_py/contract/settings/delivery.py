@@ -210,6 +210,10 @@ class ArgoCd:
     def soak_seconds(self) -> int:
         return int(duration_seconds(self.soak)) if self.soak else 0
 
+    @property
+    def has_approvals(self) -> bool:
+        return self.approval or any(layer.approval for layer in self.layers.values())
+
     def needs_approval(self, layer: str) -> bool:
         own = self.layers.get(layer, LayerSettings()).approval
         return self.approval if own is None else own

@@ -26,11 +26,17 @@ def frozen_applications(environments: Sequence[Environment]) -> Iterator[FrozenA
     for environment in environments:
         if not environment.argocd.freezes:
             continue
-        matchers = [f'name=~"{names.PRODUCT}-{environment.name}-.+"']
-        for other in environments:
-            if other.name.startswith(f"{environment.name}-"):
-                matchers.append(f'name!~"{names.PRODUCT}-{other.name}-.+"')
+        matchers = environment_matchers(environment, environments)
         yield FrozenApplications(matchers, " or ".join(map(_condition, environment.argocd.freezes)))
+
+
+def environment_matchers(environment: Environment, environments: Sequence[Environment]) -> list[str]:
+    """Return the label matchers for the Applications of one of the `environments`."""
+    matchers = [f'name=~"{names.PRODUCT}-{environment.name}-.+"']
+    for other in environments:
+        if other.name.startswith(f"{environment.name}-"):
+            matchers.append(f'name!~"{names.PRODUCT}-{other.name}-.+"')
+    return matchers
 
 
 def _condition(freeze: Freeze) -> str:

@@ -18,7 +18,11 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd import freeze_policy
-from charts_py.resources.argocd.freeze_alerts import FrozenApplications, frozen_applications
+from charts_py.resources.argocd.freeze_alerts import (
+    FrozenApplications,
+    environment_matchers,
+    frozen_applications,
+)
 from charts_py.resources.argocd.projects import COMPONENT
 from charts_py.resources.monitoring import monitoring
 from charts_py.resources.objects import manifest
@@ -53,6 +57,8 @@ _OVERRIDE_MESSAGE: Final = (
 
 _MAX_WAVES: Final = 50
 """Limits how much history the alert reads."""
+_STARTED_SECONDS: Final = 6 * 3600
+"""How long after a wave is due the alert remembers that the rollout has started."""
 _IS_ROLLOUT: Final = 'name=~".+-rollout"'
 _OURS: Final = f'name=~"{names.PRODUCT}-.+"'
 
@@ -61,10 +67,17 @@ def files(environments: Sequence[Environment]) -> dict[str, list[Manifest]]:
     """Return the two files, by their paths in `argocd/`."""
     result: dict[str, list[Manifest]] = {NOTIFICATION_FILE: [], ALERT_FILE: []}
     synced = [environment.argocd for environment in environments if environment.argocd.mode != "none"]
+    frozen, gated = list(frozen_applications(environments)), gated_applications(environments)
     for namespace in sorted({argocd.namespace for argocd in synced}):
         result[NOTIFICATION_FILE].append(notification_settings(namespace))
-        result[ALERT_FILE].append(alert_rule(namespace, synced, list(frozen_applications(environments))))
+        result[ALERT_FILE].append(alert_rule(namespace, synced, frozen, gated))
     return result
+
+
+def gated_applications(environments: Sequence[Environment]) -> list[list[str]]:
+    """Return the label matchers of each environment that waits for another one or for approvals."""
+    gated = [each for each in environments if each.argocd.after or each.argocd.has_approvals]
+    return [environment_matchers(each, environments) for each in gated]
 
 
 def notification_settings(namespace: str) -> Manifest:
@@ -145,12 +158,15 @@ def _old_override_condition() -> str:
 
 
 def alert_rule(
-    namespace: str, environments: Sequence[ArgoCd], frozen: Sequence[FrozenApplications] = ()
+    namespace: str,
+    environments: Sequence[ArgoCd],
+    frozen: Sequence[FrozenApplications] = (),
+    gated: Sequence[Sequence[str]] = (),
 ) -> Manifest:
     """Return a rule that names no region, so that branches which add regions merge without a conflict."""
     rule = {
         "alert": ALERT,
-        "expr": _alert_expression(namespace, environments, frozen),
+        "expr": _alert_expression(namespace, environments, frozen, gated),
         "for": f"{SLOW_MINUTES}m",
         "labels": {"severity": "warning"},
         "annotations": {
@@ -169,20 +185,25 @@ def alert_rule(
 
 
 def _alert_expression(
-    namespace: str, environments: Sequence[ArgoCd], frozen: Sequence[FrozenApplications]
+    namespace: str,
+    environments: Sequence[ArgoCd],
+    frozen: Sequence[FrozenApplications],
+    gated: Sequence[Sequence[str]],
 ) -> str:
     # Argo CD does not export an Application's labels by default. Parents deploy to its own namespace.
     region, parent = f'dest_namespace!="{namespace}"', f'dest_namespace="{namespace}"'
     settled = _applications('sync_status="Synced"', 'health_status="Healthy"', 'operation=""')
-    resting = [f"({_applications(parent, *each.matchers)} and on () ({each.condition}))" for each in frozen]
-    unless_frozen = "".join(f" unless {parents}" for parents in resting)
-    rollouts = _unfinished_parents(namespace, _IS_ROLLOUT) + unless_frozen
-    parents = _unfinished_parents(namespace) + unless_frozen
-
     longest_soak = order.MAX_SOAKS * max(argocd.soak_seconds for argocd in environments)
+    wave_seconds = 60 * SLOW_MINUTES + longest_soak
+
+    resting = [f"({_applications(parent, *each.matchers)} and on () ({each.condition}))" for each in frozen]
+    resting += [_not_started(namespace, matchers, wave_seconds + _STARTED_SECONDS) for matchers in gated]
+    unless_resting = "".join(f" unless {parents}" for parents in resting)
+    rollouts = _unfinished_parents(namespace, _IS_ROLLOUT) + unless_resting
+    parents = _unfinished_parents(namespace) + unless_resting
+
     advanced = _synced_within(longest_soak + 60)
 
-    wave_seconds = 60 * SLOW_MINUTES + longest_soak
     most_waves = max(len(argocd.wave_sizes) or _MAX_WAVES for argocd in environments)
     awaited_waves = f"scalar(clamp(count(group by (dest_server) ({_info(region)})) - 1, 1, {most_waves}))"
     finished_at = _last_finished(parent, resting, within_seconds=(most_waves + 1) * wave_seconds)
@@ -200,8 +221,29 @@ def _alert_expression(
     return " or ".join(f"({cause})" for cause in causes)
 
 
+def _not_started(namespace: str, environment: Sequence[str], within_seconds: int) -> str:
+    """Select an environment's rollouts of which no region has synced since the rollout last finished.
+
+    The metrics do not say why a rollout waits. Before its first wave, the reason is the earlier environment,
+    which has its own alert, or an approval.
+    """
+    rollouts = (_IS_ROLLOUT, *environment)
+    regions = ('name!~".+-rollout"', *environment)
+
+    def last_time(applications: str) -> str:
+        by_layer = f"group by (layer) ({_with_layer(applications)})"
+        return f"max_over_time(({by_layer} * time())[{within_seconds}s:5m])"
+
+    synced = _applications('sync_status="Synced"', *rollouts)
+    finished_at = last_time(f"{synced} or {_synced_within(600, *rollouts)}")
+    advanced_at = last_time(_synced_within(600, *regions))
+    started = f"({advanced_at} unless {advanced_at} <= {finished_at})"
+    waiting = _with_layer(_unfinished_parents(namespace, *rollouts))
+    return f"group by (name) ({waiting} unless on (layer) {started})"
+
+
 def _last_finished(parent: str, resting: Sequence[str], within_seconds: int) -> str:
-    """Select when each parent was last frozen or updated all of its children, or else was first seen."""
+    """Select when each parent last rested or updated all of its children, or else was first seen."""
     synced = _applications(parent, 'sync_status="Synced"')
     # A busy rollout starts its next commit without ever being Synced.
     completed = _synced_within(600, _IS_ROLLOUT)
