@@ -73,15 +73,20 @@ def _has_overrides(destinations: Destinations, sources: Sources) -> bool:
     return sources.edits_overrides
 
 
-def argocd_setting_risks(sources: Sources) -> Iterator[Finding]:
+def argocd_setting_risks(sources: Sources, destinations: Destinations) -> Iterator[Finding]:
     """Yield the risks of edits to `argocd` and the region order. Other edits do not load the generator."""
     for fleet in sources.changed_fleet_files():
         if edits := [edit for edit in fleet.edits if edit.path[0] == "argocd" or edit.path == ("regions",)]:
             from charts_py.review.fleet.project_settings import weakened_project_risks
-            from charts_py.review.fleet.rollout_settings import weakened_rollout_risks
+            from charts_py.review.fleet.rollout_settings import unenforced_gate_risks, weakened_rollout_risks
 
             is_shared = all(Path(fleet.cause(edit).file).name == SHARED_FILE for edit in edits)
             file = f"fleet/{SHARED_FILE}" if is_shared else f"fleet/{fleet.environment}.yaml"
-            for find_risks in (weakened_project_risks, weakened_rollout_risks):
-                for risk in find_risks(fleet.environment, fleet.old_settings, fleet.new_settings):
-                    yield risk.in_file(file)
+            change = fleet.environment, fleet.old_settings, fleet.new_settings
+            is_awaited = destinations.before.deployed.is_awaited(fleet.environment)
+            for risk in (
+                *weakened_project_risks(*change),
+                *weakened_rollout_risks(*change, is_awaited=is_awaited),
+                *unenforced_gate_risks(*change),
+            ):
+                yield risk.in_file(file)

@@ -81,7 +81,7 @@ def build_report(
     generated = replace(report, base=base, verdicts=images.verdicts).extended(
         Report(
             not_evaluated=list(unread_files(files, destinations)),
-            risks=list(argocd_setting_risks(sources)),
+            risks=list(argocd_setting_risks(sources, destinations)),
             timings=find_timings(images.verdicts, destinations, sources.new_settings, datetime.now(UTC)),
             notes=images.notes,
         )

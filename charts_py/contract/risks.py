@@ -104,6 +104,11 @@ class RiskRule(StrEnum):
         DANGER,
         "PostgreSQL starts to confirm commits that no replica has. If it stops doing so, this is a warning.",
     )
+    CONNECT_NEEDED = (
+        "connect-needed",
+        WARNING,
+        "An environment gets its first order, approval or freeze, which a hub with older policies ignores.",
+    )
     CONNECTION_BLOCKED = (
         "connection-blocked",
         DANGER,
@@ -320,7 +325,7 @@ class RiskRule(StrEnum):
     ROLLOUT_WEAKENED = (
         "rollout-weakened",
         WARNING,
-        "A shorter soak, a lost region or other waves let the waiting releases of every team advance.",
+        "Waiting releases advance, because an order, a soak, an approval or a freeze is weakened.",
     )
     ROUTE_REMOVED = (
         "route-removed",

@@ -112,6 +112,13 @@ def remove_the_soak(root):
     return fleet.report(code=0)
 
 
+def require_an_approval(root):
+    fleet = OverriddenFleet.with_layout(root)
+    fleet.set_argocd(approval=True)
+    fleet.set_objects()
+    return fleet.report(code=0)
+
+
 def release_a_rolled_back_image(root):
     old, bad = web("web:1.0"), web("web:1.1")
     fleet = OverriddenFleet.with_layout(root)

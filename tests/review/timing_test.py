@@ -127,3 +127,24 @@ def test_lifting_a_current_freeze_is_a_warning(tmp_path, remaining, warns):
     configure(fleet, "production", freezes=remaining)
     fleet.commit()
     assert [risk["rule"] for risk in report(fleet)["risks"]] == (["rollout-weakened"] if warns else [])
+
+
+@pytest.mark.parametrize("gate", [{"after": "staging"}, {"approval": True}, {"freezes": [CURRENT]}])
+def test_first_gate_of_a_single_region_does_not_hold_its_own_commit(tmp_path, gate):
+    fleet = create(tmp_path)
+    configure(fleet, "production", **gate)
+    release(fleet, "2", "shop")
+
+    together, ungated = report(fleet)["when"]
+    assert together.startswith("production and staging change together")
+    assert ungated == (
+        "production still follows main, so its new order, approval or freeze does not hold this commit."
+    )
+
+
+def test_shorter_soak_of_a_single_staging_region_is_a_warning(tmp_path):
+    fleet = create(tmp_path, after="staging")
+    for soak in ("30m", "1m"):
+        configure(fleet, "staging", soak=soak)
+        fleet.commit()
+    assert [risk["rule"] for risk in report(fleet)["risks"]] == ["rollout-weakened"]

@@ -1,5 +1,7 @@
 """`argocd.freezes`: its validation, and the Applications that it changes."""
 
+import json
+
 import pytest
 import yaml
 
@@ -8,6 +10,7 @@ from charts_py.contract.argocd.objects import is_skipped
 from charts_py.resources.argocd.rollout import from_jsonnet, release_reference
 from tests.fakes.team_fleet import TeamFleet, config_map, fleet_file
 from tests.in_process_cli import novacron, novacron_output
+from tests.review.small_fleet import risks
 
 WEEKEND = {"name": "weekend", "start": "Fri 16:00", "end": "Mon 08:00", "timeZone": "Europe/Berlin"}
 HOLIDAY = {**WEEKEND, "name": "holiday", "start": "2030-12-20 18:00", "end": "2031-01-06 08:00"}
@@ -56,7 +59,8 @@ def test_freeze_pins_a_single_region_and_hands_its_add_ons_to_their_own_parent(f
     configure(fleet, freezes=[WEEKEND, HOLIDAY])
     fleet.commit()
     novacron_output(fleet, "synth", "--check")
-    novacron_output(fleet, "diff", "HEAD^", "--fail-on", "warning")
+    report = json.loads(novacron_output(fleet, "diff", "HEAD^", "--json"))
+    assert risks(report) == {"warning connect-needed"}
 
     (core,) = from_jsonnet((fleet.root / "argocd/rollouts/lab/core/applications.jsonnet").read_text())
     for application in (core, fleet.read(IN_PARENT)):

@@ -106,6 +106,13 @@ class Deployed:
                 waves.setdefault((environment, layer), {})[region] = application.rollout_wave
         return waves
 
+    def is_awaited(self, environment: str) -> bool:
+        """Return whether a layer of another environment waits for this one."""
+        definitions = [each.definition for each in self.applications.values() if each.definition]
+        return any(
+            text(each.manifest, "metadata", "labels", labels.AFTER) == environment for each in definitions
+        )
+
     def has_add_on_parent(self, environment: str) -> bool:
         """Return whether the add-ons of an environment have left the root Application."""
         moved = [each.definition for each in self.add_ons.values() if each.rollout_wave is not None]

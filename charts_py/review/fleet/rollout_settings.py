@@ -1,4 +1,4 @@
-"""Warn about edits of a fleet file that free the waiting releases of every team."""
+"""Warn about edits of a fleet file that free waiting releases, or that the hub may not enforce yet."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from charts_py.contract.finding import Finding
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.schema.patterns import DURATION
 from charts_py.contract.schema.setting import matches
-from charts_py.contract.settings.delivery import ArgoCd
+from charts_py.contract.settings.delivery import ArgoCd, LayerSettings
 from charts_py.resources.argocd.applications import rolls_out
 from charts_py.resources.argocd.rollout import region_waves
 
@@ -23,28 +23,84 @@ _FIX: Final = f"to roll back or fix one team's release, use novacron override in
 
 
 def weakened_rollout_risks(
-    environment: str, old: Mapping[str, Any], new: Mapping[str, Any]
+    environment: str, old: Mapping[str, Any], new: Mapping[str, Any], *, is_awaited: bool = False
 ) -> Iterator[Finding]:
-    """Compare two versions of a fleet file, which need not be valid."""
-    if any(text(side, "argocd", "mode") != "hub" for side in (old, new)):
+    """Compare two versions of a fleet file, which need not be valid.
+
+    `is_awaited` says whether another environment comes after this one.
+    """
+    if text(old, "argocd", "mode") != "hub" or not new:
         return
-    for edit in _weakening_edits(old, new):
+    edits = list(_removed_gates(old, new))
+    if text(new, "argocd", "mode") == "hub":
+        edits += _weakening_edits(old, new, is_awaited=is_awaited)
+    for edit in edits:
         consequence = (
             f"{edit}, which affects every team in {environment}: any release that is waiting can reach more "
             "regions, even a bad one"
         )
         yield Finding(RiskRule.ROLLOUT_WEAKENED, consequence, _FIX)
 
+    if layers := _layers_that_lose_approval(_settings(old), _settings(new)):
+        consequence = (
+            f"{environment} no longer needs an approval for {', '.join(layers)}: this commit and any release "
+            "that is waiting roll out without one"
+        )
+        yield Finding(RiskRule.ROLLOUT_WEAKENED, consequence, _FIX)
 
-def _weakening_edits(old_file: Mapping[str, Any], new_file: Mapping[str, Any]) -> Iterator[str]:
+
+def unenforced_gate_risks(
+    environment: str, old: Mapping[str, Any], new: Mapping[str, Any]
+) -> Iterator[Finding]:
+    """Warn when an environment first uses a key that the policies of earlier releases ignore.
+
+    The repository does not record which policies the hub has, and the upgrade can be an earlier pull request.
+    """
+    if (keys := _gate_keys(new)) and not _gate_keys(old):
+        yield Finding(
+            RiskRule.CONNECT_NEEDED,
+            f"{environment} starts to use {' and '.join(keys)}, but nothing waits if the hub's admission "
+            "policies are older than NovaCron 4.0",
+            "run novacron connect before you rely on it; novacron status reports outdated policies",
+        )
+
+
+def _gate_keys(file: Mapping[str, Any]) -> list[str]:
+    argocd = _settings(file)
+    is_used = {
+        "argocd.after": argocd.after is not None,
+        "argocd.approval": argocd.has_approvals,
+        "argocd.freezes": bool(freezes.of_fleet_file(file)),
+    }
+    return [key for key in is_used if is_used[key]]
+
+
+def _removed_gates(old_file: Mapping[str, Any], new_file: Mapping[str, Any]) -> Iterator[str]:
     if lifted := _lifted_freeze(old_file, new_file):
         yield f"argocd.freezes ends {' and '.join(lifted.names)} early"
 
     old, new = _settings(old_file), _settings(new_file)
+    if old.after not in (None, new.after):
+        yield f"argocd.after no longer names {old.after}"
+    if old.approval and not new.approval:
+        yield "argocd.approval is turned off"
+
+
+def _layers_that_lose_approval(old: ArgoCd, new: ArgoCd) -> list[str]:
+    """Return the layers with a setting of their own. `_removed_gates` covers the others."""
+    layers = sorted({*old.layers, *new.layers})
+    return [layer for layer in layers if old.needs_approval(layer) and not new.needs_approval(layer)]
+
+
+def _weakening_edits(
+    old_file: Mapping[str, Any], new_file: Mapping[str, Any], *, is_awaited: bool
+) -> Iterator[str]:
+    old, new = _settings(old_file), _settings(new_file)
     old_order, new_order = _common_regions(old_file, new_file), _common_regions(new_file, old_file)
-    if not rolls_out(old, old_order):
+    # The soak and the lost regions of even one region decide when the next environment starts.
+    if not (rolls_out(old, old_order) or is_awaited):
         return
-    if not new.region_by_region:
+    if rolls_out(old, old_order) and not new.region_by_region:
         yield "argocd.regionByRegion is turned off"
         return
 
@@ -52,6 +108,8 @@ def _weakening_edits(old_file: Mapping[str, Any], new_file: Mapping[str, Any]) -
         yield f"argocd.soak drops from {old.soak} to {new.soak or 'no soak'}"
     if lost := set(new.lost_regions).intersection(old_order).difference(old.lost_regions):
         yield f"argocd.lostRegions gains {', '.join(sorted(lost))}"
+    if not rolls_out(old, old_order):
+        return
     if _waits(replace(new, wave_sizes=old.wave_sizes), new_order) - _waits(new, new_order):
         yield "argocd.waveSizes puts regions into one wave that used to wait for each other"
     if _waits(new, old_order) - _waits(new, new_order):
@@ -67,7 +125,17 @@ def _lifted_freeze(old_file: Mapping[str, Any], new_file: Mapping[str, Any]) -> 
 def _settings(file: Mapping[str, Any]) -> ArgoCd:
     argocd = mapping(file, "argocd")
     soak = text(argocd, "soak")
+    approvals = {
+        layer: mapping(argocd, "layers", layer).get("approval") for layer in mapping(argocd, "layers")
+    }
     return ArgoCd(
+        after=text(argocd, "after") or None,
+        approval=argocd.get("approval") is True,
+        layers={
+            str(layer): LayerSettings(approval=value)
+            for layer, value in approvals.items()
+            if isinstance(value, bool)
+        },
         region_by_region=argocd.get("regionByRegion") is not False,
         wave_sizes=tuple(
             size for size in sequence(argocd, "waveSizes") if isinstance(size, int) and size > 0

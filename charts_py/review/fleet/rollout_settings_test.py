@@ -1,6 +1,6 @@
 import pytest
 
-from charts_py.review.fleet.rollout_settings import weakened_rollout_risks
+from charts_py.review.fleet.rollout_settings import unenforced_gate_risks, weakened_rollout_risks
 
 
 def fleet(regions="abcd", **argocd):
@@ -17,6 +17,12 @@ def fleet(regions="abcd", **argocd):
         (fleet(), fleet(waveSizes=[1]), "waveSizes"),
         (fleet(waveSizes=[1, 1]), fleet(waveSizes=[1, 2]), "waveSizes"),
         (fleet(), fleet("dabc"), "order"),
+        (fleet("a", after="staging"), fleet("a"), "after no longer names staging"),
+        (fleet(after="staging"), fleet(after="dev"), "after no longer names staging"),
+        (fleet(after="staging"), fleet(mode="per-cluster"), "after no longer names staging"),
+        (fleet("a", approval=True), fleet("a", approval=False), "approval is turned off"),
+        (fleet(approval=True), fleet(approval=True, layers={"core": {"approval": False}}), "for core:"),
+        (fleet(layers={"app/shop": {"approval": True}}), fleet(), "for app/shop:"),
     ],
 )
 def test_edit_that_frees_waiting_releases_has_one_warning(old, new, expected):
@@ -38,7 +44,30 @@ def test_edit_that_frees_waiting_releases_has_one_warning(old, new, expected):
         (fleet(regionByRegion=False), fleet(regionByRegion=False, lostRegions=["a"])),
         (fleet(), fleet(soak="soon", waveSizes=[0, "x"], lostRegions=3)),
         ({}, fleet()),
+        (fleet(after="staging", approval=True), {}),
+        (fleet(), fleet(after="staging", approval=True)),
+        (fleet(layers={"core": {"approval": True}}), fleet(approval=True)),
+        (fleet(after=[1], layers={"core": 3}), fleet(approval="yes", layers=[])),
     ],
 )
 def test_other_edits_have_no_warning(old, new):
     assert not list(weakened_rollout_risks("lab", old, new))
+
+
+@pytest.mark.parametrize("new", [fleet("a", soak="1m"), fleet("a", soak="10m", lostRegions=["a"])])
+def test_single_region_can_free_the_releases_of_the_next_environment(new):
+    assert len(list(weakened_rollout_risks("lab", fleet("a", soak="10m"), new, is_awaited=True))) == 1
+
+
+WEEKEND = {"name": "weekend", "start": "Fri 16:00", "end": "Mon 08:00", "timeZone": "UTC"}
+
+
+@pytest.mark.parametrize(
+    "gate",
+    [{"after": "dev"}, {"approval": True}, {"layers": {"core": {"approval": True}}}, {"freezes": [WEEKEND]}],
+)
+def test_only_the_first_gate_of_an_environment_asks_for_connect(gate):
+    (risk,) = unenforced_gate_risks("lab", fleet(), fleet(**gate))
+    assert "novacron connect" in risk.fix
+    assert not list(unenforced_gate_risks("lab", fleet(after="staging"), fleet(**gate)))
+    assert not list(unenforced_gate_risks("lab", fleet(**gate), fleet()))
