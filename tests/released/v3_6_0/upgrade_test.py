@@ -143,7 +143,8 @@ def test_status_lists_the_overrides_in_the_released_applications(merged, release
         sync = {"status": "Synced", "revision": commit, "comparedTo": {"source": source}}
         application["status"] = {"sync": sync, "health": {"status": "Healthy"}}
 
-    hub = SimpleNamespace(applications=live.values, get=lambda _: AccessDenied(reason="permission denied"))
+    denied = AccessDenied(reason="permission denied")
+    hub = SimpleNamespace(applications=live.values, get=lambda _: denied, project=lambda _: denied)
     # The program `false` stands for a kubectl that reaches no region.
     kubectl = SimpleNamespace(program="false", context="hub", server=lambda: "https://hub.example.com")
     monkeypatch.setattr(status.contexts, "for_hub", lambda *_: kubectl)
