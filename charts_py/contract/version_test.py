@@ -2,9 +2,9 @@ import runpy
 import shutil
 
 import pytest
+import yaml
 
 from charts_py.contract import version
-from charts_py.fleet.read import read_sources
 from tests.repository import ROOT, git
 
 
@@ -44,6 +44,6 @@ def test_commit_is_unknown_without_the_git_program(checkout, monkeypatch):
 
 
 def test_example_fleets_name_the_version_that_the_image_builder_tags():
-    fleets = [ROOT / "fleet", *ROOT.glob("examples/*/fleet")]
-    versions = {file.environment.version for fleet in fleets for file in read_sources(fleet)}
-    assert versions == {version.VERSION}
+    files = [*ROOT.glob("fleet/*.yaml"), *ROOT.glob("examples/*/fleet/*.yaml")]
+    settings = [yaml.safe_load(file.read_text()) for file in files]
+    assert {each["version"] for each in settings if "version" in each} == {version.VERSION}
