@@ -30,11 +30,19 @@ class OrderedFleet(TeamFleet):
         return fleet
 
     def set_environment(
-        self, name: str, regions: Sequence[str], *, applications: str = "separate", **argocd: Any
+        self,
+        name: str,
+        regions: Sequence[str],
+        *,
+        applications: str = "separate",
+        shares_clusters: bool = False,
+        **argocd: Any,
     ) -> None:
         text = fleet_file(url=self.url, applications=applications, regions=regions, environment=name)
         data = yaml.safe_load(text)
         data["argocd"] |= argocd
+        for region in data["regions"] if shares_clusters else ():
+            region["cluster"] = region["name"]
         self.write(f"fleet/{name}.yaml", yaml.safe_dump(data))
 
     def release(self, team: str, value: str, *environments: str, extra: Sequence[Manifest] = ()) -> None:

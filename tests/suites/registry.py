@@ -195,6 +195,12 @@ SCENARIOS = [
         "incidents", "history.incidents:run_incidents", seconds=600, covers=[*ARGOCD, "charts_py/review"]
     ),
     scenario(
+        "environment-histories",
+        "history.environments:run_environment_histories",
+        seconds=330,
+        covers=[*ARGOCD, "charts_py/commands/approve.py", "charts_py/hub"],
+    ),
+    scenario(
         "upgrade",
         "history.upgrade_scenario:run_upgrade",
         seconds=330,

@@ -12,4 +12,7 @@
 - `faults.py` breaks the clusters and Argo CD. `link.py` and `git_webhook.py` run as separate programs.
 - `syncing.py` waits for Argo CD, and `administrator.py` performs the manual steps of the guides.
 - `comparison.py`, `consent.py`, `disturbances.py` and `invariants.py` judge the outcome. They have no I/O.
+
+`environments.py` runs the histories of `environment_commits.py` on the same clusters, and
+`environment_invariants.py` judges them.
 """

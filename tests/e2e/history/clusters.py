@@ -47,6 +47,7 @@ SIMULATED: Final = {
 
 ARGO_ACCOUNT: Final = "argocd-manager"
 
+_WEBHOOK: Final = "hooks/post-receive"
 _CRDS_BY_FEATURE: Final = {
     sources.MONITORING: {"monitoring.coreos.com": ("PodMonitor", "PrometheusRule", "ServiceMonitor")},
     sources.ADD_ON: {"autoscaling.k8s.io": ("VerticalPodAutoscaler",)},
@@ -105,7 +106,10 @@ class Clusters:
     def install_webhook(self) -> None:
         """Make the Git repository notify Argo CD of each push."""
         command = shlex.join([sys.executable, "-I", git_webhook.__file__, self.argocd.server])
-        write_program(self.git.bare / "hooks/post-receive", command)
+        write_program(self.git.bare / _WEBHOOK, command)
+
+    def remove_webhook(self) -> None:
+        (self.git.bare / _WEBHOOK).unlink(missing_ok=True)
 
     def webhook_refreshes(self) -> int:
         """Return how often a webhook has made Argo CD check an Application."""
