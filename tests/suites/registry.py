@@ -197,7 +197,7 @@ SCENARIOS = [
     scenario(
         "environment-histories",
         "history.environments:run_environment_histories",
-        seconds=330,
+        seconds=300,
         covers=[*ARGOCD, "charts_py/commands/approve.py", "charts_py/hub"],
     ),
     scenario(

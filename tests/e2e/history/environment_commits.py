@@ -111,12 +111,12 @@ class Step:
 def environment_history(seed: int, length: int, earlier: Sequence[Commit]) -> Iterator[Step]:
     """Yield the steps that follow the `earlier` commits. Every eight steps contain each action once."""
     rng, commits = random.Random(seed), list(earlier)
-    oldest = len(commits) - 1
+    start = commits[-1]
     actions: list[Action] = []
     for _ in range(length):
         actions = actions or rng.sample(list(Action), len(Action))
         action = actions.pop()
-        commit, subject = _apply(action, rng, commits, oldest)
+        commit, subject = _apply(action, rng, commits, start)
         commits.append(commit)
         # A release that must be held needs the approval and the time with which it would otherwise spread.
         is_held = action in (Action.BAD_RELEASE, Action.FREEZE)
@@ -129,14 +129,13 @@ def environment_history(seed: int, length: int, earlier: Sequence[Commit]) -> It
         )
 
 
-def _apply(action: Action, rng: random.Random, commits: Sequence[Commit], oldest: int) -> tuple[Commit, str]:
-    """Return the next commit, and what it concerns. A revert or an override goes back to `oldest` at most."""
+def _apply(
+    action: Action, rng: random.Random, commits: Sequence[Commit], start: Commit
+) -> tuple[Commit, str]:
+    """Return the next commit, and what it concerns. Every region ran `start` before this history."""
     head, unique = commits[-1], next_version(commits)
     name, environment = rng.choice(TEAMS), rng.choice(list(CLUSTERS))
     team = head.teams[name]
-    good = [number for number in range(oldest, len(commits)) if not commits[number].teams[name].is_broken]
-    different = [number for number in good if commits[number].teams[name] != team]
-    earlier = rng.choice(different or good)
     match action:
         case Action.RELEASE | Action.BAD_RELEASE:
             return head.with_release(name, unique, is_broken=action == Action.BAD_RELEASE), name
@@ -146,14 +145,30 @@ def _apply(action: Action, rng: random.Random, commits: Sequence[Commit], oldest
             frozen = environment if action == Action.FREEZE else head.frozen
             return replace(head.with_team(name, team), frozen=frozen), f"{name} in {environment}"
         case Action.REVERT:
-            return head.with_team(name, commits[earlier].teams[name]), name
+            states = [each.teams[name] for each in commits if not each.teams[name].is_broken]
+            return head.with_team(name, rng.choice([each for each in states if each != team] or states)), name
         case Action.NEW_TEAM:
             return head.with_release(_NEW_TEAM, unique), _NEW_TEAM
         case Action.OVERRIDE:
             place = rng.choice(places(name, environment))
+            earlier = rng.choice(_override_targets(place, commits, start))
             return replace(head, overrides={**head.overrides, place: earlier}), str(place)
         case Action.UNBLOCK:
             return head.unblocked(), "all teams"
+
+
+def _override_targets(place: Place, commits: Sequence[Commit], start: Commit) -> list[int]:
+    """Return working commits, if possible only those that the place is unlikely to run already."""
+    tags = {
+        number: commit.tag(place.team, place.environment)
+        for number, commit in enumerate(commits)
+        if not commit.teams[place.team].is_broken
+    }
+    unlikely = list(tags)
+    for likely in (start, commits[-1]):
+        tag = likely.tag(place.team, place.environment)
+        unlikely = [number for number in unlikely if tags[number] != tag] or unlikely
+    return unlikely
 
 
 def next_version(commits: Sequence[Commit]) -> int:

@@ -72,7 +72,7 @@ class EnvironmentInvariants:
 
     def _check_change(self, place: Place, tag: str) -> Iterator[str]:
         numbers = range(self._oldest_commit.get(place, 0), len(self.commits))
-        sources = [number for number in numbers if self._assigned_tag(self.commits[number], place) == tag]
+        sources = [number for number in numbers if self.assigned_tag(self.commits[number], place) == tag]
         if not sources:
             yield "which no recent commit gives it"
             return
@@ -88,7 +88,7 @@ class EnvironmentInvariants:
         if place.environment == NEEDS_APPROVAL:
             yield from self._check_approval(place, tag)
 
-    def _assigned_tag(self, commit: Commit, place: Place) -> str | None:
+    def assigned_tag(self, commit: Commit, place: Place) -> str | None:
         source = self.commits[commit.overrides[place]] if place in commit.overrides else commit
         return source.tag(place.team, place.environment)
 

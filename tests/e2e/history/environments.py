@@ -10,7 +10,7 @@ import os
 import shlex
 import subprocess
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
@@ -36,7 +36,7 @@ from tests.e2e.history.environment_commits import (
     next_version,
     places,
 )
-from tests.e2e.history.environment_invariants import EnvironmentInvariants, Running, namespace_of
+from tests.e2e.history.environment_invariants import EnvironmentInvariants, namespace_of
 from tests.e2e.history.scenario import format_counts
 from tests.e2e.history.sources import Setup
 from tests.e2e.history.syncing import shorten_backoff
@@ -54,6 +54,7 @@ from tests.in_process_cli import novacron, novacron_output
 _NAME: Final = "environment-histories"
 _FREEZE: Final = {"name": "always", "start": "2020-01-01 00:00", "end": "2099-01-01 00:00", "timeZone": "UTC"}
 _ROLLOUT_SECONDS: Final = 120
+_OVERRIDE_SECONDS: Final = 60
 _STATUS_SECONDS: Final = 4
 """How often an approver runs `status` for a denied rollout."""
 _BUSY_SOAK_SECONDS: Final = 20
@@ -153,6 +154,8 @@ class _Run:
     def take(self, step: Step) -> None:
         self.merge(step.commit)
         end = time.monotonic() + step.pause_seconds
+        has_overrides = partial(self._all_run_head, step.commit.overrides)
+        self._wait("each override has arrived", has_overrides, approved_teams=(), seconds=_OVERRIDE_SECONDS)
         self._wait("the pause has ended", lambda: time.monotonic() >= end, approved_teams=step.approved_teams)
 
     def unblock(self) -> None:
@@ -161,10 +164,7 @@ class _Run:
 
     def finish_rollouts(self) -> None:
         """Approve every change, until each region runs the newest commit."""
-
-        def is_finished() -> bool:
-            return all(map(self._runs_head, self._head.places()))
-
+        is_finished = partial(self._all_run_head, self._head.places())
         self._wait("every region runs the newest commit", is_finished, approved_teams=self._head.teams)
 
     def release_in_busy_repository(self) -> int:
@@ -181,10 +181,10 @@ class _Run:
             nonlocal merged_at, merges
             if time.monotonic() > merged_at + _BUSY_MERGE_SECONDS:
                 merged_at = time.monotonic()
-                is_in_staging = all(map(self._runs_head, places(team, STAGING)))
+                is_in_staging = self._all_run_head(places(team, STAGING))
                 merges += is_in_staging and not any(map(self._runs_head, places(team, NEEDS_APPROVAL)))
                 self.merge(self._head.with_release(other, next_version(commits)))
-            return all(map(self._runs_head, places(team, NEEDS_APPROVAL)))
+            return self._all_run_head(places(team, NEEDS_APPROVAL))
 
         approvals = self.invariants.counts["approvals"]
         self._wait("production runs the release", has_arrived, approved_teams=[team])
@@ -195,10 +195,21 @@ class _Run:
         return merges
 
     def _runs_head(self, place: Place) -> bool:
-        tag = self._head.teams[place.team].tag(place.environment)
-        return self.invariants.live.get(place) == Running(tag, is_healthy=True)
+        live = self.invariants.live.get(place)
+        tag = self.invariants.assigned_tag(self._head, place)
+        return live is not None and live.is_healthy and live.tag == tag
 
-    def _wait(self, description: str, probe: Callable[[], bool], *, approved_teams: Collection[str]) -> None:
+    def _all_run_head(self, selected: Iterable[Place]) -> bool:
+        return all(map(self._runs_head, selected))
+
+    def _wait(
+        self,
+        description: str,
+        probe: Callable[[], bool],
+        *,
+        approved_teams: Collection[str],
+        seconds: int = _ROLLOUT_SECONDS,
+    ) -> None:
         """Wait for a state while the invariants are checked, and the changes of these teams are approved."""
         next_look = dict.fromkeys(approved_teams, 0.0)
 
@@ -220,7 +231,7 @@ class _Run:
             applications = [argo.describe(app, name) for name, app in self.clusters.applications().items()]
             return "\n".join([str(self._head), *running, *applications])
 
-        wait_until(description, checked_probe, seconds=_ROLLOUT_SECONDS, details=details, interval=1)
+        wait_until(description, checked_probe, seconds=seconds, details=details, interval=1)
 
     def _approve(self, team: str) -> None:
         """Approve the change that `status` shows, if there is one."""
