@@ -32,6 +32,7 @@ _BUCKET = {"name": "novacron-lab", "region": "lab-1"}
 _OTHER_BUCKET = {**_BUCKET, "endpoint": "https://s3.lab.example"}
 _AZURE_BUCKET = {**_BUCKET, "account": "novacronlab"}
 _PEERS = [{"region": name, "endpoint": f"dwcp.{name}.example:8888"} for name in ("lab-1", "lab-2")]
+_WEEKEND = {"name": "weekend", "start": "Fri 16:00", "end": "Mon 08:00", "timeZone": "Europe/Berlin"}
 
 SAMPLES: dict[type[Any], list[dict[str, Any]]] = {
     Amst: [
@@ -147,6 +148,7 @@ SAMPLES: dict[type[Any], list[dict[str, Any]]] = {
         {"waveSizes": [1, 4], "regionByRegion": False},
         {"mode": "per-cluster", "hubServer": "https://hub.novacron.example"},
         {"mode": "per-cluster", "context": "hub"},
+        {"mode": "per-cluster", "freezes": [_WEEKEND]},
     ],
     DWCPFederationSpec: [
         {"peers": _PEERS},
