@@ -23,7 +23,7 @@ _WORKLOAD_KINDS: Final = ("DaemonSet.apps", "Deployment.apps", "StatefulSet.apps
 
 
 def region_add_ons(region: Region) -> list[AddOn]:
-    """Return the add-ons that the region lists or needs, whoever installs them."""
+    """Return the add-ons that the region lists or needs, including those that Argo CD does not install."""
     built_in = [add_on for add_on in ADD_ONS if add_on.is_required(region)]
     charts = region.add_ons.charts if region.add_ons is not None else {}
     return built_in + [
