@@ -42,9 +42,8 @@ class Lab:
         file.write_text("{apiVersion: v1, kind: Namespace, metadata: {name: shop}}")
 
     def connect(self, monkeypatch):
-        hub = SimpleNamespace(
-            applications=self.live.values, get=lambda _: AccessDenied(reason="permission denied")
-        )
+        denied = AccessDenied(reason="permission denied")
+        hub = SimpleNamespace(applications=self.live.values, get=lambda _: denied, project=lambda _: denied)
         # The program `false` stands for a kubectl that reaches no region.
         kubectl = SimpleNamespace(program="false", context="hub", server=lambda: "https://hub.example.com")
         monkeypatch.setattr(status.contexts, "for_hub", lambda *_: kubectl)
