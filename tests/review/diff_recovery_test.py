@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from tests.repository import ROOT, git
+from tests.repository import git
 from tests.review.small_fleet import SmallFleet, risks
 
 _FILE = "fleet/production.yaml"
@@ -15,7 +15,7 @@ def test_recovery_commits_need_no_waiver_unlike_other_pauses_of_backups(tmp_path
     git(tmp_path, "init", "-qb", "main")
     fleet.synth()
     fleet.commit()
-    settings = yaml.safe_load((ROOT / _FILE).read_text())
+    settings = yaml.safe_load((tmp_path / _FILE).read_text())
     region = settings["regions"][0]
 
     def merge(code):

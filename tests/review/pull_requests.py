@@ -9,7 +9,7 @@ from typing import Final
 
 from charts_py.contract.version import VERSION
 from tests.in_process_cli import novacron_output
-from tests.repository import ROOT, Repository, git
+from tests.repository import Repository, git, standalone_fleet_file
 from tests.review.mutations import SHOP_DIR
 
 FLEET: Final = "fleet/production.yaml"
@@ -20,7 +20,7 @@ def production(directory: Path) -> Repository:
     """Create a repository with the three production regions and a user's application, committed on `main`."""
     repository = Repository(root=directory)
     shutil.copytree(SHOP_DIR, directory / MANIFESTS)
-    shutil.copy(ROOT / FLEET, directory / FLEET)
+    (directory / FLEET).write_text(standalone_fleet_file("production"))
     # The application creates the namespace `shop`, but a namespace with replicated VMs must already exist.
     repository.change(FLEET, "select: {namespace: shop", "select: {namespace: vms")
     (directory / ".gitignore").write_text("/.novacron/\n")
