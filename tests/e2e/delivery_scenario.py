@@ -93,9 +93,12 @@ def _check_role_is_minimal(clusters: Clusters) -> None:
 
 
 async def _follow_guide(clusters: Clusters) -> None:
-    """Run the guide's commands, and create the Secrets that the status asks for."""
+    """Run the guide's commands, and make the changes that the status asks for."""
     async with delivery_clusters.admin_session(clusters) as admin, running_operator(clusters):
         await asyncio.to_thread(clusters.hub.kubectl, "apply", "-f", GUIDE_MANIFEST)
+        # The guide names 3.0.0, which is no longer supported. The status says to raise it.
+        await eventually(lambda: _has_condition(admin, "False", "VersionUnsupported"))
+        await admin.apply(cluster_manifest())
         await eventually(lambda: _has_condition(admin, "False", "ClusterNotRegistered"))
         await admin.register(*REGIONS)
         wait = ("--for=condition=Ready", f"novacroncluster/{CLUSTER}", "-n", "novacron", "--timeout=180s")
