@@ -187,7 +187,7 @@ def _run_on_new_cluster(
     options: argparse.Namespace, crds: CrdSet, name: str, supervisor: Supervisor, report: Report
 ) -> None:
     report.simulated.update({**local_cluster.SIMULATED, **add_ons.SIMULATED})
-    report.simulated["Velero in the shared region"] = "only its CRDs"
+    report.simulated["Velero in the shared region"] = "only its CRDs, in which every Schedule is Enabled"
     with ExitStack() as stack:
         platform = report.step_with_result(
             "a cluster with three zones, an S3 server and Argo CD are up",

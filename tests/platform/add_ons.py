@@ -5,6 +5,7 @@ Argo CD cannot download the Helm charts here. The Deployments get the values tha
 
 from __future__ import annotations
 
+import copy
 import json
 from functools import partial
 from pathlib import Path
@@ -36,7 +37,7 @@ _CERT_MANAGER: Final = "cert-manager"
 
 def install(kubectl: Kubectl, crds: list[Object]) -> None:
     """Install the add-ons, whose images must be on the nodes, and wait until their pods are Ready."""
-    apply_crds(kubectl, [*crds, *external_secrets.crds()])
+    apply_crds(kubectl, [*map(_with_enabled_schedules, crds), *external_secrets.crds()])
     namespaces = (names.POSTGRESQL_OPERATOR_NAMESPACE, names.VELERO_NAMESPACE)
     kubectl.apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": n}} for n in namespaces])
     kubectl.apply(_cloudnative_pg())
@@ -83,6 +84,19 @@ def cert_manager_objects() -> list[Object]:
         image = images.CERT_MANAGER_WEBHOOK if is_webhook else images.CERT_MANAGER_CONTROLLER
         deployment["spec"]["template"]["spec"]["containers"][0]["image"] = image
     return objects
+
+
+def _with_enabled_schedules(crd: Object) -> Object:
+    """Make Enabled the default phase of a Schedule, which Argo CD waits for.
+
+    A cluster that runs Velero does not get its CRDs here, because `velero install` creates them.
+    """
+    if crd["metadata"]["name"] != "schedules.velero.io":
+        return crd
+    changed = copy.deepcopy(crd)
+    for version in changed["spec"]["versions"]:
+        version["schema"]["openAPIV3Schema"]["properties"]["status"]["default"] = {"phase": "Enabled"}
+    return changed
 
 
 def _inject_webhook_ca(kubectl: Kubectl) -> None:
