@@ -12,7 +12,7 @@ import re
 import secrets
 from typing import Final
 
-from charts_py.resources.credentials.postgresql import PASSWORDS_ENTRY
+from charts_py.resources.credentials.postgresql import PASSWORDS_ENTRY, required_keys
 from tests.fakes.schemaless_crd import schemaless_crd
 from tests.harness.kubectl import Kubectl, Object, is_ready
 
@@ -27,8 +27,8 @@ _KINDS: Final = {
 }
 _READY: Final = json.dumps({"status": {"conditions": [{"type": "Ready", "status": "True", "message": ""}]}})
 
-_STORED_PASSWORDS: Final[dict[str, str]] = {}
-"""The entry that a standby shares with its source. It gets the source's passwords, which syncs first."""
+PASSWORDS: Final[dict[str, str]] = {}
+"""The entry of the secret store that a standby shares with its source."""
 
 _Secrets = dict[tuple[str, str], dict[str, str]]
 """The decoded data of Secrets, by namespace and name."""
@@ -110,8 +110,9 @@ def _render(kubectl: Kubectl, external: Object, existing: _Secrets) -> dict[str,
     for key, text in template.get("data", {}).items():
         data[key] = re.sub(r"\{\{ \.(\w+) \}\}", lambda match: variables[match[1]], text)
     if _reads_passwords(spec) and "password" in data:
-        current = existing.get(_key(external), {}).get("password", variables["password"])
-        data["password"] = _STORED_PASSWORDS.setdefault(data["username"], current)
+        # The team's role is older than the standby, so its password is not derived.
+        _, role = required_keys(external)
+        data["password"] = PASSWORDS[role]
     return data
 
 

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import os
+import shlex
 import threading
 from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
 from typing import Final
 
 from charts_py.contract import names
@@ -80,6 +84,7 @@ def start_cluster(platform: Platform, stack: ExitStack) -> Kubectl:
 def deploy(platform: Platform, standby: Kubectl) -> None:
     wait_for("the source has a base backup", lambda: bool(database.completed_backups(platform.kubectl)))
     _archive_now(platform.kubectl)
+    share_passwords(platform.kubectl, platform.supervisor.directory)
     (region,) = guides.settings("postgresql", f"replicaOf: {REGION}")
     with platform.fleet.edit() as settings:
         bucket = {**settings["regions"][0]["backup"]["bucket"], "name": f"backups-{STANDBY}"}
@@ -93,13 +98,20 @@ def deploy(platform: Platform, standby: Kubectl) -> None:
     database.wait_until_healthy(standby)
 
 
+def share_passwords(source: Kubectl, directory: Path) -> None:
+    """Create the entry with the teams' passwords, as the guide describes it."""
+    source.shell(f"cd {shlex.quote(str(directory))}\n{guides.command('postgresql', 'teams.json')}")
+    external_secrets.PASSWORDS.update(json.loads((directory / "teams.json").read_text()))
+
+
 def check_follows(platform: Platform, standby: Kubectl) -> None:
     _check_replicates(platform.kubectl, standby)
     database.run_guide(_with_contexts(platform, standby), f"apply --context {STANDBY}")
     reader = Client(kubectl=standby, pod=standby.items("pods", "-n", TEAM_NAMESPACE)[0]["metadata"]["name"])
     url = database.shared_user_url(standby, "ro")
     check_contains("read-only transaction", reader.error("CREATE TABLE notes ()", url))
-    wait_for("the team's login works in the standby", lambda: not reader.error(database.SELECT_ROWS))
+    error = partial(reader.error, database.SELECT_ROWS)
+    wait_for("the team's login works in the standby", lambda: not error(), error)
 
 
 def promote(platform: Platform, standby: Kubectl) -> None:
