@@ -44,6 +44,8 @@ class Committed:
     """The accounts that the next commit must declare or disable."""
     applied: Sequence[Version] = ()
     """The working tree's files of the regions that have a database and no Argo CD."""
+    applied_commits: Sequence[Version] = ()
+    """The parents of the next commit, if there are such regions."""
 
 
 def read_committed(root: Path, environments: Sequence[Environment], *, forget_removed: bool) -> Committed:
@@ -64,7 +66,8 @@ def read_committed(root: Path, environments: Sequence[Environment], *, forget_re
     on_disk = read_regions_on_disk(root, applied)
     accounts = applied_accounts(history, on_disk, forgets=forget_removed)
     by_region = {path: [each for each in accounts if each.region == path] for path in applied}
-    return replace(committed, accounts={**committed.accounts, **by_region}, applied=[on_disk])
+    committed = replace(committed, applied=[on_disk], applied_commits=history.parents)
+    return replace(committed, accounts={**committed.accounts, **by_region})
 
 
 def forgotten_text(committed: Committed) -> bytes:

@@ -1,20 +1,28 @@
-"""Keep the password of a team's database when its region starts to take passwords from the secret store.
+"""Give each database role that has a standby one password for its lifetime, and a later role another one.
 
 A password that a cluster has generated cannot be derived from the entry's seed. Its ExternalSecret therefore
-fails while the entry lacks the role's key, and the operator leaves the Secret as it is. Each version passes
-that requirement on to the next one. Losing it is harmless once the entry has the key.
+fails while the entry lacks the role's key, and the operator leaves the Secret as it is.
+
+Any other password is derived with a *salt*, which names the commit on top of which the role was added. A team
+that reuses a removed team's namespace therefore gets another password, even after `--forget-removed`.
+
+Each version passes the requirement or the salt on to the next one, for as long as it has the role.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from charts_py.contract import names
-from charts_py.contract.manifest import ObjectId
+from charts_py.contract.grouping import group_by
+from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP, GENERATED
+from charts_py.inputs import git
 from charts_py.output.canonical import provenance_header, to_yaml
 from charts_py.resources.credentials import postgresql
 from charts_py.resources.credentials.accounts import EXTERNAL_SECRET
@@ -24,30 +32,54 @@ if TYPE_CHECKING:
     from charts_py.synth.builder import BuildResult
 
 _PASSWORD_FILE: Final = f"/{EXTERNAL_SECRET}_{names.NAMESPACE}_postgresql."
+_COMMIT_DIGITS: Final = 12
 
 
-def existing_passwords(regions: Iterable[Region], versions: Iterable[Version]) -> set[ObjectId]:
-    """Return the ExternalSecrets whose passwords must not be derived, in the regions of one environment."""
+def with_lasting_passwords(
+    root: Path, regions: Sequence[Region], builds: Mapping[str, BuildResult], versions: Iterable[Version]
+) -> dict[str, BuildResult]:
+    """Return the builds of one environment's regions that derive passwords, by `Region.path`."""
+    derived = {region.path: dict(_derived_passwords(builds[region.path])) for region in regions}
+    derived = {path: externals for path, externals in derived.items() if externals}
+    if not derived:
+        return {}
+
+    earlier = group_by(_earlier_passwords(regions, versions), ObjectId.of)
+    new_salt = _new_salt(root)
+    result = {}
+    for region, externals in derived.items():
+        files, objects = dict(builds[region].files), dict(builds[region].objects)
+        for path, external in externals.items():
+            manifest = _continued(external, earlier.get(ObjectId.of(external), ()), new_salt)
+            files[path], objects[path] = to_yaml(manifest, provenance_header(APP)), (manifest,)
+        result[region] = replace(builds[region], files=files, objects=objects)
+    return result
+
+
+def _derived_passwords(built: BuildResult) -> Iterator[tuple[str, Manifest]]:
+    for path, manifests in built.objects.items():
+        if _PASSWORD_FILE in path and postgresql.salt_of(manifests[0]) is not None:
+            yield path, manifests[0]
+
+
+def _earlier_passwords(regions: Sequence[Region], versions: Iterable[Version]) -> Iterator[Manifest]:
     directories = tuple(f"{GENERATED}/{each.path}/" for each in regions if postgresql.is_replicated(each))
-    if not directories:
-        return set()
-
-    existing = set()
     for version in versions:
         paths = [path for path in version.paths if _PASSWORD_FILE in path and path.startswith(directories)]
-        for stored in version.generated_objects(paths):
-            if postgresql.has_generated_password(stored.manifest):
-                existing.add(ObjectId.of(stored.manifest))
-    return existing
+        yield from (stored.manifest for stored in version.generated_objects(paths))
 
 
-def with_existing_passwords(built: BuildResult, existing: Collection[ObjectId]) -> BuildResult:
-    if not existing:
-        return built
+def _continued(external: Manifest, earlier: Sequence[Manifest], new_salt: str) -> Manifest:
+    if any(map(postgresql.has_generated_password, earlier)):
+        return postgresql.with_required_key(external)
+    salts = [salt for salt in map(postgresql.salt_of, earlier) if salt is not None]
+    return postgresql.with_salt(external, max(salts, default=new_salt))
 
-    files, objects = dict(built.files), dict(built.objects)
-    for path, manifests in built.objects.items():
-        if _PASSWORD_FILE in path and ObjectId.of(manifests[0]) in existing:
-            manifest = postgresql.with_required_key(manifests[0])
-            files[path], objects[path] = to_yaml(manifest, provenance_header(APP)), (manifest,)
-    return replace(built, files=files, objects=objects)
+
+def _new_salt(root: Path) -> str:
+    """It starts with the time of HEAD, so that merging an old branch does not restore an earlier salt."""
+    try:
+        time, commit = git.git_output(root, "rev-list", "-1", "--timestamp", "HEAD", "--").split()
+    except UserError:  # There is no repository or no commit.
+        return ""
+    return f"{time}-{commit[:_COMMIT_DIGITS]}"

@@ -35,7 +35,7 @@ from charts_py.synth.archive_move import refuse_implied_archive_move, refuse_uno
 from charts_py.synth.committed import Committed, forgotten_text
 from charts_py.synth.delete_hooks import refuse_delete_hooks
 from charts_py.synth.disabled_accounts import with_disabled_accounts
-from charts_py.synth.existing_passwords import existing_passwords, with_existing_passwords
+from charts_py.synth.existing_passwords import with_lasting_passwords
 from charts_py.synth.grant_history import missing_access_warnings
 from charts_py.synth.ingress_gateways import IngressGateways
 from charts_py.synth.kept_grants import with_kept_grants, without_revoking_patches
@@ -156,10 +156,9 @@ def _build_tree(
     for finding in publishers.findings():
         findings_by_cluster[finding.cluster].append(_with_cause(finding, [builds[finding.cluster]]))
 
+    earlier = [*committed.replaced, *committed.applied_commits, *committed.applied]
     for environment in environments:
-        existing = existing_passwords(environment.regions, [*committed.replaced, *committed.applied])
-        for region in environment.regions:
-            builds[region.path] = with_existing_passwords(builds[region.path], existing)
+        builds |= with_lasting_passwords(session.root, environment.regions, builds, earlier)
 
     by_name = {environment.name: environment for environment in environments}
     written = {}

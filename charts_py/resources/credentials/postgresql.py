@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, Final
 
 from charts_py.contract import names
@@ -30,6 +31,7 @@ SEED_KEY: Final = "seed"
 """No role has this name, because it lacks an underscore."""
 _MIN_SEED_LENGTH: Final = 32
 _LOGIN: Final = ("spec", "target", "template", "data")
+_SALT: Final = re.compile(r'sha256sum \(print "[^":]+:([0-9a-f-]*):"')
 
 _MODE_ANNOTATION: Final = "novacron.io/database"
 """Changes with a promotion. Argo CD does not compare hooks, so without this change to the team's Application,
@@ -94,34 +96,51 @@ def is_replicated(region: Region) -> bool:
 def _stored_password(region: Region, account: Account) -> StoredPassword:
     """Derive the password from the store, because a standby accepts only the password of its source.
 
-    One seed serves all roles, so a new database needs no new entry. A key with the role's name overrides it.
+    One seed serves all roles, so a new database needs no new entry. Synth adds the salt afterwards.
     """
-    user = account.username
     problem = f"{SEED_KEY} must have at least {_MIN_SEED_LENGTH} characters"
     guard = f'{{{{ if lt (len .{SEED_KEY}) {_MIN_SEED_LENGTH} }}}}{{{{ fail "{problem}" }}}}{{{{ end }}}}'
-    password = f'{{{{ or (index . "{user}") (sha256sum (print "{user}:" .{SEED_KEY})) }}}}'
-    return StoredPassword(entry_source(region, remote_key(region, PASSWORDS_ENTRY)), guard + password)
+    source = entry_source(region, remote_key(region, PASSWORDS_ENTRY))
+    return StoredPassword(source, guard + _derived(account.username, salt=""))
+
+
+def _derived(user: str, *, salt: str) -> str:
+    """The role's key rotates the password. It is not the password, because an earlier team may know it."""
+    return f'{{{{ sha256sum (print "{user}:{salt}:" .{SEED_KEY} ":" (or (index . "{user}") "")) }}}}'
+
+
+def _from_key(user: str) -> str:
+    problem = f"the entry must have the existing password of {user} as a key"
+    return f'{{{{ or (index . "{user}") (fail "{problem}") }}}}'
 
 
 def has_generated_password(external: Manifest) -> bool:
     """Return whether a cluster generates the password of a role's ExternalSecret, or did so earlier."""
     is_generating = value_at(external, "spec", "refreshPolicy") == "CreatedOnce"
-    return is_generating or _key_guard(external) in text(external, *_LOGIN, "password")
+    user = text(external, *_LOGIN, "username")
+    return is_generating or _from_key(user) in text(external, *_LOGIN, "password")
+
+
+def salt_of(external: Manifest) -> str | None:
+    """Return the salt of a role's ExternalSecret, or None if it does not derive a password."""
+    match = _SALT.search(text(external, *_LOGIN, "password"))
+    return match[1] if match else None
+
+
+def with_salt(external: Manifest, salt: str) -> Manifest:
+    return _with_password(external, _derived(text(external, *_LOGIN, "username"), salt=salt))
 
 
 def with_required_key(external: Manifest) -> Manifest:
-    """Return a role's ExternalSecret that fails without the role's key, instead of deriving a password."""
-    if has_generated_password(external):
-        return external
-    login = {"password": _key_guard(external) + text(external, *_LOGIN, "password")}
-    guarded: Manifest = patched(external, {"spec": {"target": {"template": {"data": login}}}})
-    return guarded
+    """Return a role's ExternalSecret that takes the password from the role's key, and fails without it."""
+    return _with_password(external, _from_key(text(external, *_LOGIN, "username")))
 
 
-def _key_guard(external: Manifest) -> str:
-    user = text(external, *_LOGIN, "username")
-    problem = f"the entry must have the existing password of {user} as a key"
-    return f'{{{{ if not (index . "{user}") }}}}{{{{ fail "{problem}" }}}}{{{{ end }}}}'
+def _with_password(external: Manifest, template: str) -> Manifest:
+    unsalted = _derived(text(external, *_LOGIN, "username"), salt="")
+    login = {"password": text(external, *_LOGIN, "password").replace(unsalted, template)}
+    changed: Manifest = patched(external, {"spec": {"target": {"template": {"data": login}}}})
+    return changed
 
 
 def required_keys(external: Manifest) -> tuple[str, ...]:

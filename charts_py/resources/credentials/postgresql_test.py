@@ -17,13 +17,13 @@ from tests.lab import lab
 pytestmark = pytest.mark.tools
 
 SEED = "s" * 32
+SALT = "1800000000-0123456789ab"
 
 
 def password(directory, entry, *, exists=False):
     standby = replace(lab(), postgresql=Postgresql(replica_of="other"))
     external, *_ = postgresql.manifests(standby, Account(service="postgresql", namespace="shop", name="app"))
-    if exists:
-        external = postgresql.with_required_key(external)
+    external = postgresql.with_required_key(external) if exists else postgresql.with_salt(external, SALT)
     template = text(external, "spec", "target", "template", "data", "password")
     (directory / "templates").mkdir()
     (directory / "Chart.yaml").write_text("{apiVersion: v2, name: entry, version: 1.0.0}")
@@ -36,13 +36,11 @@ def password(directory, entry, *, exists=False):
     return result.stdout.partition("password: ")[2].strip() or result.stderr
 
 
-def test_password_is_derived_from_the_role_and_the_seed(tmp_path):
-    expected = hashlib.sha256(f"shop_app:{SEED}".encode()).hexdigest()
-    assert password(tmp_path, {"seed": SEED, "billing_app": "theirs"}) == expected
-
-
-def test_stored_password_of_the_role_wins(tmp_path):
-    assert password(tmp_path, {"seed": SEED, "shop_app": "earlier"}) == "earlier"
+@pytest.mark.parametrize("key", ["", "rotated"])
+def test_password_is_derived_from_the_role_its_salt_the_seed_and_its_key(tmp_path, key):
+    entry = {"seed": SEED, "billing_app": "theirs", **({"shop_app": key} if key else {})}
+    expected = hashlib.sha256(f"shop_app:{SALT}:{SEED}:{key}".encode()).hexdigest()
+    assert password(tmp_path, entry) == expected
 
 
 def test_short_seed_gives_no_password(tmp_path):
