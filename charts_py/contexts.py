@@ -166,7 +166,11 @@ def running_regions(get: Callable[[str], LookupResult]) -> list[str]:
 
 
 def mismatch(root: Path, region: Region, kubectl: Kubectl) -> Mismatch | None:
-    """Compare the region with the NovaCronRegions in the cluster."""
+    """Compare the region with the NovaCronRegions in the cluster.
+
+    A cluster without a readable NovaCronRegion always passes, and so does any cluster if neither the region
+    nor a neighbor has the runtime. A name that the region may have had before a rename only causes a warning.
+    """
     return _compare(root, region, kubectl, running_regions(kubectl.get))
 
 

@@ -59,7 +59,11 @@ class Decision:
 
 
 def decide(runs: Sequence[Run], health: Sequence[Health], bad_content: str) -> Decision:
-    """Choose the newest release that worked, unless a newer one may have worked too."""
+    """Choose the newest release that worked, unless a newer one may have worked too.
+
+    A release worked if Argo CD's events show it healthy, or if the rollout continued to a later region.
+    Without such evidence, a long run in a last region is enough (`lasted`), and the command warns about that.
+    """
     candidates = judge_all(runs, health, bad_content)
     for index, candidate in enumerate(candidates):
         if candidate.outcome == "unclear":

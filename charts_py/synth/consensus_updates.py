@@ -6,6 +6,9 @@ and the region is not healthy until the operator reports that generation as read
 
 The checksum is an entry of `spec.monitoring.labels`, which the operator does not read. A new field would
 block an upgrade, because Argo CD's server-side diff validates the object against the installed, older CRD.
+
+Charts that cdk8s synthesizes without `novacron synth` skip this module. Their region can still report `Ready`
+for a moment after a sync, and a patch that sets `rollingUpdate` must also set `type: RollingUpdate`.
 """
 
 from __future__ import annotations

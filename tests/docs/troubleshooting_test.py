@@ -9,11 +9,15 @@ import pytest
 from tests.repository import ROOT
 
 
-def quoted_messages() -> list[str]:
+def message_cells() -> list[str]:
+    """Return the first cell of each row in the tables of messages."""
     page = (ROOT / "docs/troubleshooting.md").read_text()
-    tables = re.findall(r"^\| Message \|.*\n(?:\|.*\n)+", page, re.MULTILINE)
-    first_cells = re.findall(r"^\| (`.+?`) \|", "".join(tables), re.MULTILINE)
-    return re.findall(r"`(.+?)`", " ".join(first_cells))
+    bodies = re.findall(r"^\| Message \|.*\n\|-.*\n((?:\|.*\n)+)", page, re.MULTILINE)
+    return re.findall(r"^\| (.+?) \|", "".join(bodies), re.MULTILINE)
+
+
+def quoted_messages() -> list[str]:
+    return re.findall(r"`(.+?)`", " ".join(message_cells()))
 
 
 @cache
@@ -32,8 +36,9 @@ def is_in_a_string_literal(fragment: str) -> bool:
     )
 
 
-def test_page_quotes_messages():
-    assert len(quoted_messages()) > 20
+def test_every_row_of_a_message_table_quotes_a_message():
+    assert message_cells()
+    assert [cell for cell in message_cells() if not re.fullmatch("`.+`", cell)] == []
 
 
 @pytest.mark.parametrize("message", quoted_messages())
