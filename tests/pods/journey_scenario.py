@@ -12,7 +12,7 @@ from tests.pods.journey import chart_mirror, checklist, next_steps, provider, un
 from tests.pods.journey.journey import Journey
 from tests.pods.tutorial_lab import TutorialLab
 
-CRD_GROUPS: Final = chart_mirror.CRD_GROUPS | {provider.SNAPSHOT_GROUP}
+CRD_GROUPS: Final = chart_mirror.CRD_GROUPS | provider.SIMULATED_GROUPS | {provider.SNAPSHOT_GROUP}
 
 SIMULATED: Final = {
     "Argo CD's add-ons": "small charts from a mirror, with the real Prometheus, Velero and cert-manager",

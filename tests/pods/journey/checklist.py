@@ -26,7 +26,6 @@ def grow_without_third_volume(journey: Journey) -> None:
 
     journey.follow(CHECKLIST, "nodes: 3")
     journey.merge()
-    # Both new members start at once, so either of them can get the volume.
     wait_for("two of the members' claims are bound", lambda: len(_member_claims(journey, "Bound")) == 2)
     wait_for("the third claim exists", lambda: _member_claims(journey, "Pending"))
     (unbound,) = _member_claims(journey, "Pending")

@@ -11,15 +11,17 @@ from typing import Final
 import yaml
 
 from tests.docs.protected_branch import ProtectedBranch
-from tests.docs.tutorial import CHECKLIST, FLEET_FILE, Block, block_with
+from tests.docs.tutorial import CHECKLIST, FLEET_FILE, SECOND_PAGE, Block, block_with
 from tests.fakes.source_server import serve_sources
+from tests.fakes.waivers import paste_waiver
 from tests.harness.kubectl import Kubectl, Object
+from tests.harness.report import check_contains
 from tests.harness.toolchain import BINARIES
 from tests.platform.monitoring_stack import find_application
 from tests.pods.journey.chart_mirror import ChartMirror
 from tests.pods.journey.stored_data import StoredData
 from tests.pods.tutorial_lab import REGION, TutorialLab
-from tests.repository import write_program
+from tests.repository import ROOT, write_program
 
 ENVIRONMENT: Final = "production"
 SECOND_REGION: Final = "us-east-1"
@@ -51,7 +53,8 @@ class Journey:
 
         login = ("--server", lab.argo.server, "--plaintext")
         write_program(lab.directory / "bin/argocd", _exec(BINARIES / "argocd", *login))
-        write_program(lab.directory / "bin/velero", _exec(BINARIES / "velero"))
+        for tool in ("helm", "velero"):
+            write_program(lab.directory / "bin" / tool, _exec(BINARIES / tool))
 
         self.data = StoredData(self.kubectl, lab.directory)
         self.data.add_keys()
@@ -75,11 +78,23 @@ class Journey:
         """Merge settings that depend on the reader's infrastructure into the fleet file."""
         self.user.write(Block(step="", language="yaml", text=json.dumps(settings)))
 
-    def merge(self, *, new_chart: str | None = None) -> None:
+    def publish_chart(self, release: str) -> None:
+        """Put the chart of an add-on that the fleet file has just gained on the mirror."""
+        self.user.run("novacron synth")
+        self.mirror.publish(find_application(self.user.directory, ENVIRONMENT, REGION, release))
+
+    def accept_risks(self) -> None:
+        """Save the waiver that the diff prints. The second page must name each of its rules."""
+        self.user.run("novacron synth")
+        self.user.run("novacron diff --fetch --json > ../report.json")
+        report = json.loads((self.lab.directory / "report.json").read_text())
+        waiver = yaml.safe_load(paste_waiver(self.user.directory, report).read_text())
+        for accepted in waiver["accepts"]:
+            check_contains(f"`{accepted['rule']}`", (ROOT / SECOND_PAGE).read_text())
+
+    def merge(self) -> None:
         """Deploy the changed fleet file, without waiting for the rollout."""
         self.follow(CHECKLIST, "git push")
-        if new_chart:
-            self.mirror.publish(find_application(self.user.directory, ENVIRONMENT, REGION, new_chart))
         self.main.merge(self.user.run("git branch --show-current").strip())
         self.follow(CHECKLIST, "git pull")
 

@@ -33,7 +33,9 @@ def enable_monitoring(journey: Journey) -> None:
     journey.configure({"argocd": {"soak": "1s"}, **journey.mirror.fleet_settings("prometheus")})
 
     journey.follow(SECOND_PAGE, "dashboards: {}")
-    journey.merge(new_chart="kube-prometheus-stack")
+    journey.publish_chart("kube-prometheus-stack")
+    journey.accept_risks()
+    journey.merge()
     journey.wait_for_rollout()
 
     problems = partial(target_problems, _PROMETHEUS, journey.kubectl, names.MONITORING_NAMESPACE)
@@ -50,7 +52,9 @@ def enable_backups(journey: Journey) -> None:
 
     journey.follow(SECOND_PAGE, f"{REGION} create namespace velero")
     journey.configure(journey.mirror.fleet_settings("velero"))
-    journey.merge(new_chart="velero")
+    journey.publish_chart("velero")
+    journey.accept_risks()
+    journey.merge()
     journey.wait_for_rollout()
 
 
@@ -64,7 +68,9 @@ def switch_ca(journey: Journey) -> None:
     journey.follow(SECOND_PAGE, "openssl")
     journey.follow(SECOND_PAGE, "certificates: cert-manager")
     journey.configure(journey.mirror.fleet_settings("certManager"))
-    journey.merge(new_chart="cert-manager")
+    journey.publish_chart("cert-manager")
+    journey.accept_risks()
+    journey.merge()
     journey.follow(SECOND_PAGE, f"{REGION} create secret tls")
     journey.follow(SECOND_PAGE, "delete secret")
 
@@ -103,7 +109,7 @@ def add_region(journey: Journey) -> None:
 
 def _start_second_cluster(journey: Journey) -> None:
     own_crds = [file.object for file in read_region(journey.manifests()).of_kind("CustomResourceDefinition")]
-    crds = [*own_crds, *journey.lab.crds.in_groups({"cert-manager.io"})]
+    crds = [*own_crds, *journey.lab.crds.in_groups(provider.SIMULATED_GROUPS)]
     plane = provider.start_simulated_cluster(SECOND_REGION, crds, journey.stack)
     journey.clusters[SECOND_REGION] = plane.kubectl
 
@@ -132,6 +138,7 @@ def _token_alert() -> Object | None:
 
 def enroll_host(journey: Journey) -> None:
     journey.follow(SECOND_PAGE, "hosts:")
+    journey.accept_risks()
     journey.merge()
     journey.wait_for_rollout()
 

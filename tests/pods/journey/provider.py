@@ -24,6 +24,8 @@ from tests.pods import network
 from tests.pods.local_cluster import Cluster, host_path_volume
 
 SNAPSHOT_GROUP: Final = "snapshot.storage.k8s.io"
+SIMULATED_GROUPS: Final = frozenset({"cert-manager.io", "velero.io"})
+"""The add-ons whose status Argo CD waits for. KWOK simulates only the kinds that exist when it starts."""
 
 _HOST_ADDRESS: Final = "192.0.2.10"
 """An address in the network that the page gives to the hypervisor host."""

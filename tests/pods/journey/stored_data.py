@@ -16,7 +16,7 @@ from tests.harness.report import check_equal
 
 _URL: Final = f"https://{names.CONSENSUS_CLIENT}.{names.NAMESPACE}.svc:{ports.CONSENSUS_HTTP.number}"
 _PREFIX: Final = "api/journey/"
-"""The fleet file from `novacron init` lets the API's certificate write below `api/`."""
+"""The API's certificate can always write below `api/`."""
 _KEYS_PER_STEP: Final = 10
 
 
