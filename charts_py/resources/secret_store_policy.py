@@ -26,7 +26,6 @@ from charts_py.contract.region import Region
 from charts_py.resources.admission import forbid_unless, validating_policy
 from charts_py.resources.secret_store import HYPHENS, remote_key, separator_after, store_name, team_prefix
 
-NAME: Final = "novacron-secret-store"
 GROUP: Final = "external-secrets.io"
 GENERATOR_GROUP: Final = "generators.external-secrets.io"
 
@@ -136,7 +135,7 @@ def manifests(region: Region, secrets: Sequence[ExternalObject]) -> list[Manifes
         _BORROWS_IDENTITY: _has_own_login_cel(),
     }
     return validating_policy(
-        NAME,
+        names.SECRET_STORE_POLICY,
         component="secrets",
         exempt_namespaces=exempt,
         requests={"resourceRules": rules},

@@ -84,6 +84,7 @@ REGION: Final = "NovaCronRegion.novacron.io"
 APPLICATION: Final = "Application.argoproj.io"
 APPLICATIONS: Final = (APPLICATION, "ApplicationSet.argoproj.io")
 NETWORK_POLICY: Final = "NetworkPolicy.networking.k8s.io"
+POLICY_BINDING: Final = "ValidatingAdmissionPolicyBinding.admissionregistration.k8s.io"
 PROJECT: Final = "AppProject.argoproj.io"
 ROLES: Final = ("ClusterRole.rbac.authorization.k8s.io", "Role.rbac.authorization.k8s.io")
 BINDINGS: Final = ("RoleBinding.rbac.authorization.k8s.io", "ClusterRoleBinding.rbac.authorization.k8s.io")

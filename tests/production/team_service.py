@@ -20,7 +20,6 @@ from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.exposure import host_name
-from charts_py.resources import secret_store_policy
 from tests.harness.kubectl import Object, as_list
 from tests.harness.report import Report, check_contains, check_equal
 from tests.istio.mesh import GATEWAY
@@ -145,7 +144,7 @@ def _check_foreign_reads(platform: Platform) -> None:
     kubectl = platform.kubectl
     for manifest in (foreign_external_secret(), vault_store()):
         error = kubectl.error_output("create", "--dry-run=server", "-f", "-", stdin=as_list([manifest]))
-        check_contains(f"ValidatingAdmissionPolicy '{secret_store_policy.NAME}'", error)
+        check_contains(f"ValidatingAdmissionPolicy '{names.SECRET_STORE_POLICY}'", error)
 
     with _applied(platform, vault_store(serviceAccountRef={"name": "web"})):
         events = partial(

@@ -14,7 +14,8 @@ from charts_py.contract.risks import RiskRule
 from charts_py.inputs.redactor import is_encrypted
 from charts_py.renderers.random_marks import PREVIOUS, RANDOM
 from charts_py.resources.credentials.accounts import is_account_rbac
-from charts_py.review.model import BINDINGS, POSTGRESQL, PROJECT, REDIS, ROLES, ObjectReview
+from charts_py.review.cluster_change import ClusterChange
+from charts_py.review.model import BINDINGS, POLICY_BINDING, POSTGRESQL, PROJECT, REDIS, ROLES, ObjectReview
 from charts_py.review.rule_registry import on_apply
 
 _ESCALATING: Final = frozenset({"bind", "escalate", "impersonate"})
@@ -38,6 +39,7 @@ _EVERYONE: Final = (
     "system:serviceaccounts",
 )
 _MAX_LISTED: Final = 5
+_EXTERNAL_SECRET: Final = "ExternalSecret.external-secrets.io"
 
 _BUILT_IN_RBAC_NOTICE: Final = Finding(
     RiskRule.MORE_RIGHTS,
@@ -280,9 +282,7 @@ def redis_user_commands_changed(review: ObjectReview) -> Iterator[Finding]:
 
 @on_apply
 def api_tokens_follow_an_empty_entry(review: ObjectReview) -> Iterator[Finding]:
-    is_token_list = (
-        review.is_a("ExternalSecret.external-secrets.io") and review.object.name == names.API_TOKENS
-    )
+    is_token_list = review.is_a(_EXTERNAL_SECRET) and review.object.name == names.API_TOKENS
     if not (is_token_list and review.updated):
         return
     old, new = review.old_and_new("spec.target.deletionPolicy")
@@ -298,6 +298,21 @@ def api_tokens_follow_an_empty_entry(review: ObjectReview) -> Iterator[Finding]:
             "the last API token stays valid if you remove it from the secret store, or delete its entry",
             "to revoke the last token, replace it with a new one",
             severity=Severity.WARNING,
+        )
+
+
+@on_apply
+def secret_store_limited(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
+    """Synth rejects the fleet's own violations, but cannot see the objects that teams create elsewhere."""
+    is_added = (
+        review.old is None and review.is_a(POLICY_BINDING) and review.object.name == names.SECRET_STORE_POLICY
+    )
+    if is_added and any(cluster.previous(_EXTERNAL_SECRET)):
+        yield Finding(
+            RiskRule.ACCESS_REVOKED,
+            "teams can no longer create or change objects of External Secrets that reach other entries than "
+            "their own in the secret store, or that use the operator's identity",
+            "check their objects outside this fleet; see docs/guides/secrets.md#how-teams-are-separated",
         )
 
 

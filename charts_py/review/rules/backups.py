@@ -16,13 +16,12 @@ from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import POSTGRESQL, ObjectReview
+from charts_py.review.model import POLICY_BINDING, POSTGRESQL, ObjectReview
 from charts_py.review.postgresql import archive_of
 from charts_py.review.rule_registry import on_apply
 
 _SCHEDULE: Final = "Schedule.velero.io"
 _LOCATION: Final = "BackupStorageLocation.velero.io"
-_POLICY_BINDING: Final = "ValidatingAdmissionPolicyBinding.admissionregistration.k8s.io"
 _OBJECT_STORE: Final = "ObjectStore.barmancloud.cnpg.io"
 _ADDRESSES: Final = {
     _LOCATION: ("spec.objectStorage", "spec.provider", "spec.config"),
@@ -166,7 +165,7 @@ def public_password_refused(review: ObjectReview, cluster: ClusterChange) -> Ite
     """This is only a warning, because the manifests do not show which password a cluster has."""
     is_added = (
         review.old is None
-        and review.is_a(_POLICY_BINDING)
+        and review.is_a(POLICY_BINDING)
         and review.object.name == names.BACKUP_PASSWORD_POLICY
     )
     if is_added and any(cluster.previous(_SCHEDULE)):

@@ -8,6 +8,7 @@ from charts_py.contract.settings.databases import Redis
 from charts_py.contract.settings.platform import Secrets
 from charts_py.resources import external_secrets
 from charts_py.resources import redis as redis_resources
+from charts_py.review.model import POLICY_BINDING
 from tests.fakes.reviewed_change import manifest, risks
 from tests.lab import lab
 
@@ -49,3 +50,10 @@ def test_upgrade_from_3_7_names_the_redis_commands_and_api_tokens_that_it_or_its
         (False, True),
         (True, False),
     ]
+
+
+def test_secret_store_policy_revokes_access_only_where_external_secrets_were_in_use():
+    secret = manifest("ExternalSecret.external-secrets.io", "payments", {})
+    binding = manifest(POLICY_BINDING, names.SECRET_STORE_POLICY, {}, namespace="")
+    assert [risk.rule for risk in risks([secret], [secret, binding])] == [RiskRule.ACCESS_REVOKED]
+    assert not risks([], [secret, binding])

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.inputs.documents import parse_json
 from charts_py.resources import secret_store_policy
-from charts_py.resources.secret_store_policy import GENERATOR_GROUP, GROUP, NAME, Limits
+from charts_py.resources.secret_store_policy import GENERATOR_GROUP, GROUP, Limits
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 
@@ -22,7 +23,8 @@ _FIX: Final = f"call app.core.secrets.add_secret instead, or see {secret_store_p
 @rule("secret-store-denied", RuleSeverity.ERROR)
 def secret_store_denied(view: ClusterView) -> Iterator[Finding]:
     """No team's ExternalSecret, PushSecret, SecretStore or generator could reach other teams' entries."""
-    policy, binding = view.get(_POLICY, "", NAME), view.get(_BINDING, "", NAME)
+    policy = view.get(_POLICY, "", names.SECRET_STORE_POLICY)
+    binding = view.get(_BINDING, "", names.SECRET_STORE_POLICY)
     limits = _limits(policy) if policy and binding else None
     if limits is None:
         return
