@@ -159,8 +159,8 @@ def _verify_keys(recovery: Recovery) -> None:
     count = live["permanent_keys"]
     if progress.keys is None:
         recovery.record_check(
-            f"etcd started from {progress.snapshot} and has {live['keys']} keys (not compared: the stored "
-            "progress has no count)"
+            f"etcd started from {progress.snapshot} and has {live['keys']} keys (not compared: the backup "
+            "predates 3.4)"
         )
         return
     comparison = f"etcd has {count} keys without a lease, and the backup has {progress.keys}"

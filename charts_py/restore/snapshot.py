@@ -41,7 +41,8 @@ def fetch(recovery: Recovery) -> Container:
         rehearsal = cluster.execute_json(container, *REHEARSE_COMMAND)
     except KubectlError as error:
         raise RestoreError(f"{error}\nTo use another backup, pass --backup NAME --start-over") from None
-    progress.snapshot, progress.keys = rehearsal["snapshot"], rehearsal["permanent_keys"]
+    # The pod is part of the backup, so it runs the image of the release that made the backup.
+    progress.snapshot, progress.keys = rehearsal["snapshot"], rehearsal.get("permanent_keys")
     progress.snapshot_pod = uid(_running_pod(cluster, namespace))
     return container
 

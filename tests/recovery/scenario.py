@@ -74,7 +74,7 @@ def _lose_everything(lab: Lab) -> None:
 def _restore_without_bucket(lab: Lab) -> None:
     command = guide_command("--after cluster")
     check_contains("an unavailable bucket may have newer backups", lab.shell(command, code=2))
-    check_contains("an image predates 3.4", lab.shell(f"{command} --backup released"))
+    check_contains("the backup predates 3.4", lab.shell(f"{command} --backup released"))
     data.check_keys(lab.site, "released")
     data.check_files_and_secrets(lab.site, "released", [names.NAMESPACE])
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from charts_py.contract import names
 from charts_py.contract.scheduling import REQUIRED
 from charts_py.restore import admission, holds
 from charts_py.restore.decisions.errors import RestoreError
@@ -189,3 +190,20 @@ def test_hold_or_brief_webhook_outage_is_no_obstacle_but_a_lasting_outage_is(wor
     remaining = iter(responses)
     world.rules.append(lambda _: next(remaining, None))
     assert bool(admission.problems(Terminal(world), {UPLOADS: ""}, {})) == is_refused
+
+
+class TerminalWithBackupOf33(Terminal):
+    """The restored backup pod runs the image of 3.3.0, which does not count the permanent keys."""
+
+    def execute_json(self, container, *command):
+        result = super().execute_json(container, *command)
+        if container.name == names.CONSENSUS_BACKUP_CONTAINER and container.namespace != names.NAMESPACE:
+            del result["permanent_keys"]
+        return result
+
+
+def test_backup_with_the_image_of_an_earlier_release_is_restored(world):
+    progress = TerminalWithBackupOf33(world).restore().progress
+
+    assert progress.failures == []
+    assert "etcd started from 1.db and has 1 keys (not compared: the backup predates 3.4)" in progress.checks

@@ -125,7 +125,7 @@ class Progress:
     snapshot_pod: str = ""
     """The UID of the pod whose copy of the snapshot has passed the test."""
     keys: int | None = None
-    """The number of permanent keys in the snapshot. Progress that an earlier release stored can lack it."""
+    """The number of permanent keys in the snapshot. Backups from before 3.4 do not count them."""
     lease: Manifest | None = None
     """The bootstrap Lease of the existing volumes that the members get, if it is known."""
 
