@@ -4,7 +4,8 @@ Start with `region.py`, which composes the app of a region from one chart for ea
 the built-in components are in `workloads.py`, `cluster.py` and `add_ons.py`, and their base classes in
 `component.py` and `connectable.py`. `connections.py` holds the policies of `allow_from`, and
 `credentials.py` and `user_workloads.py` put Secrets into the user's workloads. `manifests.py`,
-`values.py` and `helm.py` pass data to and from Node.js, which `nodejs.py` locates and `startup.py` starts.
+`values.py`, `constant_properties.py` and `helm.py` pass data to and from Node.js, which `nodejs.py` locates
+and `startup.py` starts.
 """
 
 from __future__ import annotations

@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 from charts_py.causes.app_sources import Line
 from charts_py.causes.attribution import last_line, line_of_construct, line_of_error
 from charts_py.causes.recording import Call, reading_from, recording
+from charts_py.charts.constant_properties import caching_constant_properties
 from charts_py.charts.empty import reporting_empty
 from charts_py.charts.manifests import RenderError, Structure, Synthesized, structure_of, synthesize
 from charts_py.charts.region import RegionApp
@@ -77,7 +78,7 @@ class UserApp:
             line = self._current_line()
             warnings.append(synth_warning(message, file=line.file, line=line.number))
 
-        with self.running(region):
+        with self.running(region), caching_constant_properties():
             with reporting_empty(warn), recording(self._current_line) as calls:
                 app = self._build(region)
             if not isinstance(app, RegionApp):
