@@ -80,6 +80,17 @@ def is_up_to_date(root: Path) -> bool:
     )
 
 
+def has_edited_app(root: Path) -> bool:
+    """Estimate whether a file of the app is newer than `record_up_to_date`. If unknown, return False."""
+    with contextlib.suppress(OSError):
+        recorded_ns = (root / _DIGEST_FILE).stat().st_mtime_ns
+        entries = path_checks.rglob((root / APP).parent, "*")
+        # Python also writes bytecode for tests and other commands.
+        files = (each for each in entries if "__pycache__" not in each.parts and path_checks.is_file(each))
+        return any(file.stat().st_mtime_ns > recorded_ns for file in files)
+    return False
+
+
 def _has_external_inputs(root: Path) -> bool:
     """Return whether the fleet can depend on files that the digest does not cover."""
     if path_checks.is_file(root / APP):

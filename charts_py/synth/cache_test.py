@@ -1,8 +1,10 @@
+import os
+import time
 from pathlib import Path
 
 import pytest
 
-from charts_py.synth.cache import is_up_to_date, record_up_to_date, write_cache_file
+from charts_py.synth.cache import has_edited_app, is_up_to_date, record_up_to_date, write_cache_file
 
 
 def test_cache_file_is_replaced_without_leaving_a_temporary_file(tmp_path: Path) -> None:
@@ -40,3 +42,18 @@ def test_fleet_with_external_inputs_is_never_considered_up_to_date(tmp_path, ind
         (tmp_path / "fleet/kustomization.yaml").touch()
     record_up_to_date(tmp_path)
     assert not is_up_to_date(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("path", "is_edit"),
+    [("app/chart/values.yaml", True), ("app/__pycache__/main.pyc", False), ("lab.yaml", False)],
+)
+def test_only_a_newer_source_file_of_the_app_counts_as_an_edit(tmp_path, path, is_edit):
+    file = tmp_path / "fleet" / path
+    file.parent.mkdir(parents=True)
+    file.touch()
+    assert not has_edited_app(tmp_path)
+    record_up_to_date(tmp_path)
+    assert not has_edited_app(tmp_path)
+    os.utime(file, (0, time.time() + 10))
+    assert has_edited_app(tmp_path) == is_edit

@@ -18,6 +18,7 @@ from charts_py.contract.repository import APP, GENERATED
 from charts_py.resources import federation
 from charts_py.resources.additions import user_objects
 from charts_py.resources.prerequisites.region_add_ons import add_on_crds
+from charts_py.synth.cache import has_edited_app
 from charts_py.synth.parallelism import region_processes
 from charts_py.synth.progress import Progress
 from charts_py.synth.second_build import SecondBuild
@@ -95,8 +96,9 @@ def _build_with_app(
     """Run the app in this process and in order, because it may keep state. Workers only validate."""
     from charts_py.synth.user_app import user_app  # This loads cdk8s.
 
-    if not all(path_checks.is_dir(root / GENERATED / region.path) for region in regions):
-        second_build.start()  # The output of a new region is always new.
+    has_new_region = not all(path_checks.is_dir(root / GENERATED / region.path) for region in regions)
+    if has_new_region or has_edited_app(root):
+        second_build.start()  # New output is likely, and the process starts while this one loads the app.
 
     builds: dict[str, BuildResult] = {}
     with user_app(root) as app:

@@ -1,9 +1,12 @@
 """The determinism check overlaps with the first build, but never disturbs it."""
 
 import json
+import os
+import time
 
 import pytest
 
+from charts_py.synth.second_build import SecondBuild
 from tests.fakes.team_fleet import TeamFleet
 from tests.in_process_cli import novacron, novacron_output
 
@@ -46,6 +49,22 @@ def test_second_build_starts_during_the_first_but_writes_files_only_after_it(tmp
     novacron_output(fleet, "synth")
     manifest = fleet.read("generated/lab/two/app/shop/ConfigMap_default_a.yaml")
     assert manifest["metadata"]["annotations"] == {"value": "two"}
+
+
+@pytest.mark.slow
+def test_second_process_starts_early_only_after_an_edit_of_the_app(tmp_path, monkeypatch):
+    fleet = fleet_with(tmp_path, "return 1")
+    novacron_output(fleet, "synth")
+    starts, start = [], SecondBuild.start
+    monkeypatch.setattr(SecondBuild, "start", lambda self: (starts.append(self), start(self)))
+
+    novacron_output(fleet, "synth")
+    assert not starts
+
+    # The output stays the same, so no region is requested.
+    os.utime(fleet.root / "fleet/app/main.py", (0, time.time() + 10))
+    assert "nothing changed" in novacron_output(fleet, "synth")
+    assert len(starts) == 1
 
 
 @pytest.mark.long(seconds=10)
