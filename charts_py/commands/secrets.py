@@ -9,20 +9,21 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.commands import ROOT_OPTION, exit_codes
-from charts_py.contract import names, path_checks
+from charts_py.contract import names
 from charts_py.contract.external import ExternalObject, SecretContent
 from charts_py.contract.grouping import group_by
+from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.program.wording import align_columns
 from charts_py.contract.region import Region
-from charts_py.contract.repository import GENERATED
 from charts_py.contract.settings.platform import Secrets
+from charts_py.contract.workload_kinds import WORKLOAD_KINDS
 from charts_py.fleet.read import read_regions
-from charts_py.generated_files.region_files import read_region_manifests
+from charts_py.generated_files.region_files import read_region_kinds
 from charts_py.generated_files.team_entries import keys_in_use, team_entries
 from charts_py.resources import external_secrets
 from charts_py.resources.argocd.add_ons import helm_releases
-from charts_py.resources.credentials.accounts import STORE_SERVICE
+from charts_py.resources.credentials.accounts import EXTERNAL_SECRET, STORE_SERVICE
 from charts_py.resources.credentials.postgresql import required_keys
 from charts_py.resources.prerequisites.add_on_credentials import add_on_secrets, required_identities
 from charts_py.resources.prerequisites.externals import required_issuers, user_provided_secrets
@@ -89,12 +90,16 @@ def required_secrets(root: Path, region: Region) -> Iterator[RequiredSecret]:
 
 def _app_secrets(root: Path, region: Region) -> Iterator[RequiredSecret]:
     """Yield the entries that the user's app needed in the last `novacron synth`."""
-    if region.secrets is None or not any(path_checks.rglob(root / GENERATED / region.path, "*.yaml")):
+    if region.secrets is None:
         return
-    manifests = read_region_manifests(root, region.path).values()
-    for account, entry, external in team_entries(manifests):
+    entries = list(team_entries(read_region_kinds(root, region.path, [EXTERNAL_SECRET])))
+    workloads = read_region_kinds(root, region.path, WORKLOAD_KINDS) if entries else []
+    by_namespace = group_by(workloads, lambda workload: ObjectId.of(workload).namespace)
+
+    for account, entry, external in entries:
         if account.service == STORE_SERVICE:
-            namespace, name, keys = account.namespace, account.secret_name, keys_in_use(account, manifests)
+            namespace, name = account.namespace, account.secret_name
+            keys = keys_in_use(account, by_namespace.get(namespace, []))
             owner = f"the team of the namespace {namespace}"
         else:
             namespace, name, keys = names.NAMESPACE, account.platform_name, required_keys(external)

@@ -1,15 +1,17 @@
-"""Read one region's generated manifests from the working tree, to compare them with its cluster."""
+"""Read one region's generated manifests from the working tree."""
 
 from __future__ import annotations
 
+from collections.abc import Container
 from pathlib import Path
 
 from charts_py.contract import names, path_checks
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import GENERATED, layer_directory
 from charts_py.inputs.yaml_errors import YamlError
 from charts_py.inputs.yaml_loader import load_value
+from charts_py.output.file_names import identity_of_file
 
 
 def read_region_manifests(root: Path, region: str) -> dict[str, Manifest]:
@@ -17,19 +19,39 @@ def read_region_manifests(root: Path, region: str) -> dict[str, Manifest]:
 
     The federation layer is skipped, because it is applied to Karmada's API server.
     """
-    environment, name = region.split("/")
-    federation_dir = root / layer_directory(environment, name, names.FEDERATION)
-    manifests = {}
-    for file in sorted(path_checks.rglob(root / GENERATED / region, "*.yaml")):
-        if not file.is_relative_to(federation_dir):
-            path = file.relative_to(root).as_posix()
-            try:
-                manifests[path] = load_value(file.read_bytes())
-                ObjectId.of(manifests[path])
-            except (YamlError, KeyError, TypeError) as error:
-                raise UserError(
-                    f"{path}: not a valid manifest, possibly because of a merge conflict; run novacron synth"
-                ) from error
+    manifests = {path: _read(root, path) for path in _list_files(root, region)}
     if not manifests:
         raise UserError(f"{GENERATED}/{region} contains no manifests; run novacron synth")
     return manifests
+
+
+def read_region_kinds(root: Path, region: str, kinds: Container[str]) -> list[Manifest]:
+    """Like `read_region_manifests`, but read only the files that are named after these qualified kinds.
+
+    A region without manifests is not an error.
+    """
+    manifests = []
+    for path in _list_files(root, region):
+        identity = identity_of_file(path)
+        if identity is not None and qualified_kind(identity) in kinds:
+            manifests.append(_read(root, path))
+    return manifests
+
+
+def _list_files(root: Path, region: str) -> list[str]:
+    environment, name = region.split("/")
+    federation = f"{layer_directory(environment, name, names.FEDERATION)}/"
+    files = sorted(path_checks.rglob(root / GENERATED / region, "*.yaml"))
+    paths = (file.relative_to(root).as_posix() for file in files)
+    return [path for path in paths if not path.startswith(federation)]
+
+
+def _read(root: Path, path: str) -> Manifest:
+    try:
+        manifest: Manifest = load_value((root / path).read_bytes())
+        ObjectId.of(manifest)
+    except (YamlError, KeyError, TypeError) as error:
+        raise UserError(
+            f"{path}: not a valid manifest, possibly because of a merge conflict; run novacron synth"
+        ) from error
+    return manifest
