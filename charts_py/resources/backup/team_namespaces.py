@@ -25,6 +25,7 @@ _GROUPS_WITHOUT_VOLUMES: Final = (
     "monitoring.coreos.com",
 )
 """These groups and their subgroups have no operator that creates PVCs, except for `_KINDS_WITH_VOLUMES`."""
+_SUFFIXES_WITHOUT_VOLUMES: Final = tuple(f".{group}" for group in _GROUPS_WITHOUT_VOLUMES)
 
 _KINDS_WITH_VOLUMES: Final = frozenset(
     f"{kind}.monitoring.coreos.com" for kind in ("Alertmanager", "Prometheus", "ThanosRuler")
@@ -70,9 +71,7 @@ def delegated_namespaces(identity: ObjectId, manifest: Manifest) -> Iterator[str
             yield namespace
         return
 
-    is_known = "." not in identity.group or any(
-        group.endswith(f".{each}") for each in _GROUPS_WITHOUT_VOLUMES
-    )
+    is_known = "." not in identity.group or group.endswith(_SUFFIXES_WITHOUT_VOLUMES)
     if kind in _KINDS_WITH_VOLUMES or not is_known:
         yield identity.namespace
 
