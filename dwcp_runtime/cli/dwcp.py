@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import sys
 from collections.abc import Sequence
 from importlib import import_module
@@ -51,7 +52,12 @@ def build_parser(argv: Sequence[str]) -> CommandParser:
 
 
 def enter() -> NoReturn:
-    console.exit_now(main())
+    # Modules live until the process exits, so searching them for garbage only takes time.
+    gc.disable()
+    parser = build_parser(sys.argv[1:])
+    gc.freeze()
+    gc.enable()
+    console.exit_now(program.run(parser, None))
 
 
 if __name__ == "__main__":

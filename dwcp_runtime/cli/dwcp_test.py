@@ -39,3 +39,13 @@ def test_command_does_not_import_the_modules_of_other_commands():
     result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
     assert "dwcp_runtime.cli.files.remote_directory" in result.stdout.split()
     assert "dwcp_runtime.transport.send.sender" not in result.stdout.split()
+
+
+def test_command_collects_garbage_except_in_its_modules():
+    script = (
+        "import gc; from dwcp_runtime.cli import dwcp; "
+        "dwcp.program.run = lambda *_: print(gc.isenabled(), gc.get_freeze_count() > 1000, flush=True) or 0; "
+        "dwcp.enter()"
+    )
+    result = subprocess.run([sys.executable, "-c", script, "ls"], capture_output=True, text=True, check=True)
+    assert result.stdout == "True True\n"
