@@ -8,8 +8,8 @@ from typing import Final
 from bench.measure import run_command
 from tests.harness.toolchain import CHECKOUT
 
-RELEASE: Final = "3.6.0"
-_COMMIT: Final = "f55ceb4c"
+RELEASE: Final = "3.7.0"
+_COMMIT: Final = "6623c6fd4"
 
 
 def export_release(parent: Path) -> Path:

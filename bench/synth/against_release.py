@@ -55,8 +55,8 @@ def measure(runner: Runner, directory: Path, large_regions: int) -> tuple[Sectio
         results[case.label] = case.current
         results[f"{case.label}, in {RELEASE}"] = case.released
     method = (
-        f"Both versions read the example fleet and the example app of {RELEASE}, and each has its own Git "
-        "repository. One value of one region changes before each synth, and the diff shows such a change."
+        "Each version reads its own example fleet in its own Git repository, and both run the same app. "
+        "One value of one region changes before each synth, and the diff shows such a change."
     )
     section = Section(
         title=TITLE, verdicts=[case.verdict for case in cases], paragraphs=[method, results_table(results)]
@@ -68,7 +68,7 @@ def _measure_cases(current: Runner, released: Runner, directory: Path, large_reg
     def repositories(name: str, regions: int | None, *, with_app: bool = False) -> list[Checkout]:
         progress(f"{TITLE}: preparing the {name} fleet")
         return [
-            _edited_repository(runner, directory / name / side, released.source, regions, with_app=with_app)
+            _edited_repository(runner, directory / name / side, regions, with_app=with_app)
             for side, runner in (("current", current), ("released", released))
         ]
 
@@ -86,12 +86,10 @@ def _measure_cases(current: Runner, released: Runner, directory: Path, large_reg
     yield _time(f"`novacron synth`, {size}", _edit_and_synth, large, few, limit)
 
 
-def _edited_repository(
-    runner: Runner, root: Path, examples: Path, regions: int | None, *, with_app: bool
-) -> Checkout:
+def _edited_repository(runner: Runner, root: Path, regions: int | None, *, with_app: bool) -> Checkout:
     """Commit a fleet, change one value, and run both commands, which also compiles their bytecode."""
     fleet.make_checkout(root, runner.source)
-    fleet.write_fleet(regions, root / fleet.FILE, examples)
+    fleet.write_fleet(regions, root / fleet.FILE, runner.source)
     if with_app:
         fleet.add_app(root)
     checkout = Checkout(runner, root)

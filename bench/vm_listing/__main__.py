@@ -32,7 +32,7 @@ from tests.harness.toolchain import CHECKOUT
 
 _VMS: Final = 200
 _COMPARED_VMS: Final = 20
-"""Release 3.6.0 needs minutes to list more after a restart."""
+"""The size at which the earlier release runs too. A small one keeps the benchmark short."""
 
 _LIMIT_SECONDS: Final = 1.0
 _POLL_SECONDS: Final = 5.0
