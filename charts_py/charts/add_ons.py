@@ -66,11 +66,12 @@ class Postgresql(Connectable):
         env: Mapping[str, str] | None = None,
         mount: str | None = None,
         containers: Sequence[str] | None = None,
+        migrations: Sequence[str] = (),
     ) -> Credentials:
         """Give a workload its own database and role, a Secret with the credentials, and network access.
 
-        A standby region omits the workload if it is a Job, and its init containers that migrate the
-        database, because they would fail there.
+        A standby region omits the workload if it is a Job, and each init container that gets the database
+        and has no other effect, because a migration would fail there.
 
         Args:
             workload: A workload, as for `allow_from`.
@@ -82,6 +83,8 @@ class Postgresql(Connectable):
                 `PGSSLMODE` and `PGSSLROOTCERT`, with which libpq verifies the server.
             containers: The containers that get `env` and `mount`. By default, all do, including init
                 containers.
+            migrations: Further init containers that a standby region omits, such as a migration that writes
+                to a shared volume.
 
         Raises:
             MissingObjectError: The region lacks `postgresql` or `secrets`.
@@ -98,6 +101,7 @@ class Postgresql(Connectable):
             containers=containers,
             defaults=postgresql_accounts.tls_variables(mount) if mount else None,
             is_read_only=is_standby,
+            migrations=migrations,
         )
         if is_standby and kind_of(target) == "Job.batch":
             omit(target)

@@ -36,6 +36,7 @@ def add_account(
     containers: Sequence[str] | None,
     defaults: Mapping[str, str] | None = None,
     is_read_only: bool = False,
+    migrations: Sequence[str] = (),
 ) -> Credentials:
     """Give a workload an account in `component`, and return it. A chart's workloads share one by its name.
 
@@ -64,6 +65,7 @@ def add_account(
         defaults=defaults or {},
         containers=containers,
         is_read_only=is_read_only,
+        migrations=migrations,
     )
     for variable, key in request.env.items():
         if keys and key not in keys:

@@ -201,6 +201,23 @@ def test_standby_omits_the_init_containers_that_migrate(region):
     ]
 
 
+@pytest.mark.parametrize(("source", "expected"), [("eu-west-1", ["assets"]), (None, ["assets", "migrate"])])
+def test_only_a_standby_omits_a_declared_migration_that_writes_to_a_shared_volume(region, source, expected):
+    app = RegionApp(replace(region, postgresql=replace(region.postgresql, replica_of=source)))
+    chart = cdk8s.Chart(app, "shop", namespace="shop")
+    inits = [{"name": name, "volumeMounts": [{"name": "tmp"}]} for name in ("assets", "migrate")]
+    web = Manifests(chart, "web", [workload(initContainers=inits, volumes=[{"name": "tmp", "emptyDir": {}}])])
+    app.core.postgresql.add_database(web, env={"DB": "uri"}, migrations=["migrate"])
+    assert [each["name"] for each in pod_of(chart)["initContainers"]] == expected
+
+
+def test_misspelled_migration_fails_also_without_a_standby(app, chart):
+    web = Manifests(chart, "web", [workload(initContainers=[{"name": "migrate"}])])
+    app.core.postgresql.add_database(web, migrations=["migrat"])
+    with pytest.raises(RenderError, match="has no init container migrat; it has migrate"):
+        render(chart)
+
+
 def test_standby_has_no_empty_list_of_init_containers(region):
     app = RegionApp(replace(region, postgresql=replace(region.postgresql, replica_of="eu-west-1")))
     chart = cdk8s.Chart(app, "shop", namespace="shop")

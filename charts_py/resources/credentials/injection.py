@@ -17,6 +17,7 @@ _SECRET_KEY: Final = re.compile(r"[-._a-zA-Z0-9]+")
 _MAX_NAME_LENGTH: Final = 63
 _WORKLOAD_LABEL: Final = "novacron.io/workload"
 _READ_ONLY_VOLUMES: Final = frozenset(["configMap", "secret", "projected", "downwardAPI", "image"])
+_SCRATCH_VOLUMES: Final = frozenset(["emptyDir", "ephemeral"])
 
 
 class InjectionError(ValueError):
@@ -39,6 +40,8 @@ class Injection:
     """None means all containers, including init containers."""
     is_read_only: bool = False
     """Whether the Secret belongs to a database in which a migration would fail."""
+    migrations: Sequence[str] = ()
+    """The init containers that the user declares to be migrations, whatever else they can do."""
 
     def __post_init__(self) -> None:
         for variable, key in self.env.items():
@@ -51,6 +54,8 @@ class Injection:
             raise InjectionError(f"mount must be an absolute path, such as /etc/{self.secret}")
         if isinstance(self.containers, str) or (self.containers is not None and not self.containers):
             raise InjectionError('containers must be a list of one or more names, such as ["web"]')
+        if isinstance(self.migrations, str):
+            raise InjectionError('migrations must be a list of init containers, such as ["migrate"]')
 
     @property
     def volume(self) -> str:
@@ -86,6 +91,11 @@ def patches(workload: Manifest, injections: Sequence[Injection]) -> list[Patch]:
         for name in injection.containers or ():
             if name not in available:
                 raise InjectionError(f"{identity} has no container {name}; it has {', '.join(available)}")
+        inits = [text(each, "name") for each in mappings(pod, "initContainers")]
+        for name in injection.migrations:
+            if name not in inits:
+                listed = ", ".join(inits) or "none"
+                raise InjectionError(f"{identity} has no init container {name}; it has {listed}")
 
     result = list(_volume_patches(identity, pod, pod_path, injections))
     for path, container in containers.items():
@@ -113,7 +123,13 @@ def _migration_removals(pod: Mapping[str, Any], path: str, injections: Sequence[
 
 
 def _is_migration(init: Mapping[str, Any], pod: Mapping[str, Any], injection: Injection) -> bool:
-    """Return whether an init container uses the database, and can leave nothing for the other containers."""
+    """Return whether an init container is a declared migration, or uses the database and has no other effect.
+
+    A manifest does not show whether the pod needs the files that a container writes, such as its settings.
+    """
+    if text(init, "name") in injection.migrations:
+        return True
+
     gets_secret = bool(injection.env or injection.mount)
     sources = ("env[].valueFrom.secretKeyRef.name", "envFrom[].secretRef.name")
     names_secret = any(name == injection.secret for source in sources for _, name in walk(init, source))
@@ -124,13 +140,19 @@ def _is_migration(init: Mapping[str, Any], pod: Mapping[str, Any], injection: In
     if init.get("restartPolicy") or context.get("privileged") or mapping(context, "capabilities").get("add"):
         return False  # It is a sidecar, or it can configure the pod's network.
 
-    volumes = [each for each in mappings(pod, "volumes") if _READ_ONLY_VOLUMES.isdisjoint(each)]
-    written = {text(each, "name") for each in mappings(init, "volumeMounts") if not each.get("readOnly")}
     others = [
         each for each in (*mappings(pod, "initContainers"), *mappings(pod, "containers")) if each != init
     ]
-    read = {text(mount, "name") for each in others for mount in mappings(each, "volumeMounts")}
-    return not written & read & {text(each, "name") for each in volumes}
+    shared = {text(mount, "name") for each in others for mount in mappings(each, "volumeMounts")}
+    # This omits a StatefulSet's claim templates, which are not among the pod's volumes.
+    without_effect = {
+        text(each, "name")
+        for each in mappings(pod, "volumes")
+        if not _READ_ONLY_VOLUMES.isdisjoint(each)
+        or (not _SCRATCH_VOLUMES.isdisjoint(each) and text(each, "name") not in shared)
+    }
+    written = {text(each, "name") for each in mappings(init, "volumeMounts") if not each.get("readOnly")}
+    return written <= without_effect
 
 
 def label_patches(workload: Manifest) -> list[Patch]:

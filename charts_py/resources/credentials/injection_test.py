@@ -8,6 +8,7 @@ VOLUMES = [
     {"name": "shared", "emptyDir": {}},
     {"name": "own", "emptyDir": {}},
     {"name": "config", "secret": {}},
+    {"name": "uploads", "persistentVolumeClaim": {}},
 ]
 
 
@@ -33,6 +34,8 @@ def is_omitted(injection, **fields):
         ({}, True),
         ({"volumeMounts": [{"name": "own"}, {"name": "config"}, {"name": "shared", "readOnly": True}]}, True),
         ({"volumeMounts": [{"name": "shared"}]}, False),
+        ({"volumeMounts": [{"name": "uploads"}]}, False),
+        ({"volumeMounts": [{"name": "claim-template"}]}, False),
         ({"restartPolicy": "Always"}, False),
         ({"securityContext": {"privileged": True}}, False),
         ({"securityContext": {"capabilities": {"add": ["NET_ADMIN"]}}}, False),
