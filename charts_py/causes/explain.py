@@ -38,6 +38,7 @@ _DERIVED_FIELDS = frozenset(
         "is_postgresql_origin",
         "is_postgresql_replaced",
         "add_on_objects",
+        "add_on_volume_namespaces",
         "synced_by_argocd",
         "separate_applications",
         "manifest_directories",

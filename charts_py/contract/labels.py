@@ -117,6 +117,9 @@ IGNORE_HEALTH: Final = "argocd.argoproj.io/ignore-healthcheck"
 RECOVERING: Final = "novacron.io/recovering"
 """Marks an object that `backup.recovering` adds or suspends, which `novacron diff` does not rate a danger."""
 
+ADD_ON_NAMESPACES: Final = "novacron.io/add-on-namespaces"
+"""Lists the namespaces of a Schedule that belong to an add-on, so that no manifest has to create them."""
+
 AWAITED: Final = "novacron.io/awaited"
 """Marks the Application of a chart that other charts depend on."""
 

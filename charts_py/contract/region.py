@@ -343,6 +343,9 @@ class Region(FleetSettings):
         "The objects in the chart of each add-on that is not built in. Only CRDs have more than their names.",
         default_factory=dict,
     )
+    add_on_volume_namespaces: tuple[str, ...] = setting(
+        "The namespaces in which Argo CD installs volumes with those charts.", default=()
+    )
     has_gateways: bool = setting(
         "Whether a Gateway in the cluster selects the ingress gateway. Set only for the add-ons, after your "
         "app has run.",

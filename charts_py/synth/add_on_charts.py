@@ -1,4 +1,4 @@
-"""Render the charts of the user's add-ons, to learn their kinds, namespaces and CRDs.
+"""Render the charts of the user's add-ons, to learn their kinds, namespaces, volumes and CRDs.
 
 Argo CD installs the charts from their repositories, so none of their objects is written.
 """
@@ -22,7 +22,8 @@ from charts_py.fleet.check import FleetSource
 from charts_py.fleet.problem import FleetError
 from charts_py.fleet.shared_clusters import attach_neighbors
 from charts_py.inputs.git import find_git_root
-from charts_py.resources.argocd.add_ons import HelmRelease, chart_source, helm_release
+from charts_py.resources.argocd.add_ons import HelmRelease, chart_source, helm_release, installed_add_ons
+from charts_py.resources.backup import team_namespaces
 from charts_py.resources.prerequisites.region_add_ons import region_add_ons
 from charts_py.synth.add_on_checks import add_on_problem
 
@@ -69,7 +70,7 @@ def render_add_ons(
 def with_add_on_objects(root: Path, region: Region) -> Region:
     """Return one region with `Region.add_on_objects` set. Raise ChartError if a chart cannot be rendered."""
     with _Renderer(root) as renderer:
-        return replace(region, add_on_objects=renderer.objects_by_add_on(region))
+        return renderer.with_charts(region)
 
 
 def _has_charts(region: Region) -> bool:
@@ -79,7 +80,7 @@ def _has_charts(region: Region) -> bool:
 def _rendered_region(renderer: _Renderer, file: FleetSource, region: Region) -> Region:
     try:
         # `attach_neighbors` sets the neighbors again, once they have their own objects.
-        return replace(region, add_on_objects=renderer.objects_by_add_on(region), neighbors=())
+        return replace(renderer.with_charts(region), neighbors=())
     except ChartError as error:
         raise FleetError([add_on_problem(file, region, error.key, str(error))]) from error
 
@@ -102,7 +103,16 @@ class _Renderer(ExitStack):
         self._repository: Repository | None = None
         self._renderings: dict[str, _Objects] = {}
 
-    def objects_by_add_on(self, region: Region) -> dict[str, _Objects]:
+    def with_charts(self, region: Region) -> Region:
+        by_add_on = self._objects_by_add_on(region)
+        installed = [each for key in installed_add_ons(region) for each in by_add_on.get(key, ())]
+        return replace(
+            region,
+            add_on_objects={key: tuple(map(_summary, objects)) for key, objects in by_add_on.items()},
+            add_on_volume_namespaces=tuple(sorted(team_namespaces.with_volumes(region, installed))),
+        )
+
+    def _objects_by_add_on(self, region: Region) -> dict[str, _Objects]:
         # Imported here, because most fleets render nothing.
         from charts_py.validation.schemas.served_apis import crd_apis
 
@@ -119,8 +129,7 @@ class _Renderer(ExitStack):
     def _objects(self, region: Region, release: HelmRelease, apis: Collection[str]) -> _Objects:
         key = repr((chart_source(release), release.chart.namespace, region.kubernetes, sorted(apis)))
         if key not in self._renderings:
-            objects = self._render(region, release, apis)
-            self._renderings[key] = tuple(_summary(identity, each) for identity, each in objects.items())
+            self._renderings[key] = tuple(self._render(region, release, apis).values())
         return self._renderings[key]
 
     def _render(
@@ -146,9 +155,10 @@ class _Renderer(ExitStack):
             raise ChartError(key, rendering.failure_message(error)) from error
 
 
-def _summary(identity: ObjectId, manifest: Manifest) -> Manifest:
+def _summary(manifest: Manifest) -> Manifest:
     """Drop the content, which can be random or secret, of everything but a CRD."""
     if argo.is_crd(manifest):
         return manifest
+    identity = ObjectId.of(manifest)
     metadata = {"name": identity.name, **({"namespace": identity.namespace} if identity.namespace else {})}
     return {"apiVersion": manifest["apiVersion"], "kind": identity.kind, "metadata": metadata}

@@ -48,6 +48,13 @@ kind: LimitRange
 metadata: {name: {{ .Release.Name }}, namespace: "{{ .Values.watched }}"}
 spec: {limits: [{type: Container, defaultRequest: {cpu: 10m}}]}
 {{- end }}
+{{- with .Values.volume }}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data, labels: {{ toJson .labels }}}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+{{- end }}
 {{- if .Values.issuer }}
 ---
 apiVersion: cert-manager.io/v1

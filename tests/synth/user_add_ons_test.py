@@ -8,14 +8,19 @@ import pytest
 import yaml
 
 from charts_py import load_region
+from charts_py.contract.backup_coverage.scope import parse_scope
+from charts_py.contract.labels import NO_BACKUP
 from charts_py.doctor import ownership
 from charts_py.resources.prerequisites.prerequisites import check_prerequisites
 from charts_py.validation.schemas.served_apis import served_apis
 from tests.fakes import scaler_chart
 from tests.fakes.scaler_chart import custom_resource
 from tests.fakes.source_server import serve_sources
+from tests.harness.processes import Supervisor
 from tests.harness.toolchain import BINARIES
 from tests.in_process_cli import novacron, novacron_output
+from tests.publishing import registry
+from tests.repository import program_output
 from tests.review.small_fleet import FLEET, WEST, SmallFleet, all_risks, risks
 
 ADD_ONS = "argocd/applicationsets/add-ons"
@@ -161,6 +166,78 @@ def test_chart_gets_an_application_its_order_and_exactly_its_permissions(fleet, 
     assert wave(east["cert-manager"]) < wave(east["keda"]) < wave(west["cert-manager"]) < wave(west["keda"])
     assert {"cluster RuntimeClass", "LimitRange", "keda", "tools", "shop"} <= allowed(fleet)
     assert not {"*", "cluster *"} & allowed(fleet)
+
+
+@renders
+def test_volumes_of_an_installed_chart_are_backed_up_unless_they_are_excluded(fleet, scaler):
+    def with_volume(**labels):
+        return scaler | {"values": {"scaler": {"volume": {"labels": labels}}}}
+
+    fleet.change(FLEET, "runtime: false", RUNTIME)
+    backup = "provider: aws, backup: {enabled: true, bucket: {name: acme-backups, region: us-east-1}}"
+    fleet.change(FLEET, "{name: east}", f"{{name: east, {backup}}}")
+    fleet.change(FLEET, WEST, "")
+    fleet.change(
+        FLEET, "checks: {style: ignore}", "checks: {style: ignore, rules: {backup-namespace-missing: error}}"
+    )
+    set_add_ons(
+        fleet,
+        queue=with_volume(),
+        owned=with_volume(),
+        stateless=scaler,
+        cache=with_volume(**{NO_BACKUP: "true"}),
+        foreign=with_volume() | {"managed": False},
+    )
+    fleet.set_objects(owned=[{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "owned"}}])
+
+    directory = fleet.root / "generated/lab/east/core/backup"
+    schedules = [yaml.safe_load(file.read_text()) for file in directory.glob("Schedule*")]
+    listed = {frozenset(each["spec"]["template"]["includedNamespaces"]) for each in schedules}
+    assert listed == {frozenset({"novacron", "novacron-system", "owned", "queue"})}
+    (scope,) = directory.glob("ConfigMap*coverage.yaml")
+    assert "queue" in parse_scope(yaml.safe_load(scope.read_text()))
+
+
+@renders
+def test_chart_that_one_region_drops_is_pruned_only_there(fleet, scaler):
+    set_add_ons(fleet, keda=scaler)
+    fleet.set_objects()
+    fleet.commit()
+    fleet.change(FLEET, WEST, "  - {name: west, addOns: {keda: null}}\n")
+    fleet.set_objects()
+
+    east, west = (applications(fleet, region)["keda"]["spec"] for region in ("east", "west"))
+    assert ("chart" in east["source"], "chart" in west["source"]) == (True, False)
+    assert "Prune=confirm" in west["syncPolicy"]["syncOptions"]
+
+
+@renders
+def test_chart_comes_from_an_oci_registry_with_the_users_helm_login(fleet, scaler, tmp_path, monkeypatch):
+    (package,) = tmp_path.glob("server/charts/scaler-1.0.0.tgz")
+    with Supervisor() as supervisor:
+        server = registry.Registry.start(supervisor)
+        monkeypatch.setenv("SSL_CERT_FILE", str(server.ca_bundle))
+        repository = f"oci://{server.host}/team/charts"
+        set_add_ons(fleet, keda=scaler | {"repository": f"{repository}/"})
+        assert "defaults.addOns.keda: the chart scaler 1.0.0" in failure(fleet)
+
+        login = (f"--username={registry.USER}", f"--password={registry.PASSWORD}")
+        program_output("helm", "registry", "login", server.host, *login)
+        program_output("helm", "push", package, repository)
+        fleet.set_objects(shop=[custom_resource("shop", maxReplicas=3)])
+
+    # With the scheme, Argo CD would ignore `chart`.
+    source = applications(fleet)["keda"]["spec"]["source"]
+    assert (source["repoURL"], source["chart"]) == (f"{server.host}/team/charts", "scaler")
+    (project,) = (fleet.root / ADD_ONS).glob("AppProject*")
+    assert yaml.safe_load(project.read_text())["spec"]["sourceRepos"] == [source["repoURL"]]
+    assert "cluster RuntimeClass" in allowed(fleet)
+
+    fleet.commit()
+    set_add_ons(fleet, keda=scaler | {"repository": repository, "values": {"scaler": {"replicas": 2}}})
+    fleet.set_objects()
+    verdicts = fleet.report("--fail-on", "never", code=0)["verdicts"]
+    assert "Deployment.apps keda/keda" in [each["object"] for each in verdicts]
 
 
 @renders

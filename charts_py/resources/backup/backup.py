@@ -79,15 +79,17 @@ def _schedule(region: Region, plan: BackupPlan) -> Manifest:
         "useOwnerReferencesInBackup": False,
         "template": template,
     }
+    of_add_ons = ",".join(region.add_on_volume_namespaces)
+    annotations = {labels.ADD_ON_NAMESPACES: of_add_ons} if of_add_ons else {}
     if not region.backup.recovering:
-        return velero_object("Schedule", plan.name, spec=spec)
+        return velero_object("Schedule", plan.name, annotations=annotations, spec=spec)
 
     # Velero sets no phase on a Schedule that is created paused, and Argo CD would wait for it forever. A sync
     # wave waits even for an object that has `ignore-healthcheck`. The status is not a subresource.
     return velero_object(
         "Schedule",
         plan.name,
-        annotations={labels.RECOVERING: "true"},
+        annotations={**annotations, labels.RECOVERING: "true"},
         spec={**spec, "paused": True},
         status={"phase": "Enabled"},
     )

@@ -49,6 +49,7 @@ def region_namespaces(region: Region, generated: Iterable[Mapping[str, Any]] = (
     objects = [identify(each) for each in (*region.manifests, *filter(_may_have_volumes, generated))]
     objects += [each for each in map(ObjectId.read, region.existing) if each and each.kind == "Namespace"]
     used = {each.name if each.kind == "Namespace" else each.namespace for each in objects if each}
+    used.update(region.add_on_volume_namespaces)
 
     # These volumes hold metrics or temporary data, or belong to the cluster's provider.
     used -= {

@@ -38,8 +38,9 @@ _DESTINATIONS: Final = {
 
 
 def with_volumes(region: Region, manifests: Sequence[Manifest]) -> set[str]:
-    """Return the namespaces in which these objects have, or may create, a volume that is not excluded."""
+    """Return the namespaces in which these objects or the user's add-ons may have a volume to back up."""
     certain = {claim.owner.namespace for claim in declared_claims(manifests) if not claim.is_excluded}
+    certain.update(region.add_on_volume_namespaces)
 
     possible: set[str] = set()
     for manifest in manifests:

@@ -12,7 +12,7 @@ from charts_py.contract import names, selectors
 from charts_py.contract.accessors import mapping, mappings, string_map, text, texts, walk
 from charts_py.contract.cron import parse_cron
 from charts_py.contract.finding import Finding
-from charts_py.contract.labels import APP, NO_BACKUP
+from charts_py.contract.labels import ADD_ON_NAMESPACES, APP, NO_BACKUP
 from charts_py.contract.manifest import ObjectId
 from charts_py.resources.backup.team_namespaces import delegated_namespaces
 from charts_py.validation.checks.cluster_view import ClusterView
@@ -34,6 +34,8 @@ def backup_namespace_missing(view: ClusterView) -> Iterator[Finding]:
     used: set[str] = set()
     for identity, manifest in view.objects:
         used.update([identity.namespace, *delegated_namespaces(identity, manifest)])
+    for _, schedule in view.of_kinds("Schedule.velero.io"):
+        used.update(text(schedule, "metadata", "annotations", ADD_ON_NAMESPACES).split(","))
 
     for owner, base, spec in backup_specs(view):
         derived = used if owner.name in names.BACKUP_SCHEDULES else ()
