@@ -4,6 +4,7 @@ import shlex
 import shutil
 
 import pytest
+import yaml
 
 from tests.docs.fleet_edits import ONE_REGION
 from tests.harness.apply import apply_tree
@@ -11,7 +12,7 @@ from tests.harness.control_plane import start_control_plane, start_etcd
 from tests.harness.processes import Supervisor
 from tests.harness.region_tree import read_region
 from tests.platform import guides
-from tests.repository import ROOT, Repository, git
+from tests.repository import ROOT, Repository, git, program_output
 
 pytestmark = pytest.mark.long(seconds=40)
 
@@ -89,3 +90,19 @@ def test_removing_a_region_deletes_the_teams_objects_by_default(kubectl, root):
     follow(kubectl, root, check_out, guides.command("manage-regions", "--wait=false"))
 
     assert not remaining(kubectl) & TEAM_OBJECTS
+
+
+def test_deleting_a_regions_add_ons_selects_all_of_them_and_no_others():
+    stubs = 'argocd() { echo "$4"; }; kubectl() { :; }; novacron() { :; }'
+    command = guides.command("manage-regions", "argocd app delete")
+    selector = program_output("bash", "-euc", f"{stubs}\nREGION={REGION} HUB=hub\n{command}").strip()
+    required = dict(each.split("=") for each in selector.split(","))
+
+    applications = {
+        (file.relative_to(ROOT).as_posix(), required.items() <= each["metadata"]["labels"].items())
+        for file in ROOT.glob("argocd/applicationsets/**/*.yaml")
+        for each in yaml.safe_load_all(file.read_text())
+    }
+    own_file = f"argocd/applicationsets/add-ons/{REGION}.yaml"
+    assert {file for file, is_selected in applications if is_selected} == {own_file}
+    assert (own_file, False) not in applications
