@@ -47,23 +47,27 @@ def validating_policy(
     namespaces: Sequence[str] = (names.NAMESPACE,),
     exempt_namespaces: Sequence[str] = (),
     failure_policy: str = "Fail",
+    param_kind: Mapping[str, str] | None = None,
+    param_ref: Mapping[str, Any] | None = None,
     **metadata: Any,
 ) -> list[Manifest]:
     """Return a policy and binding that deny `requests` in `namespaces` unless all `validations` pass.
 
     `conditions` and `variables` map names to CEL expressions. `metadata` is passed to `manifest`.
     Cluster-scoped resources need no `namespaces`. With `exempt_namespaces`, all other namespaces match.
+    The validations must pass for each object of `param_kind` that `param_ref` selects, which is `params`.
     """
     policy = {
         "failurePolicy": failure_policy,
+        **({"paramKind": param_kind} if param_kind else {}),
         "matchConstraints": requests,
         **_expressions(matchConditions=conditions, variables=variables),
         "validations": list(validations),
     }
     scope = {"matchResources": _match_namespaces(namespaces)} if namespaces else {}
     if exempt_namespaces:
-        scope = {"matchResources": _select_namespaces("NotIn", exempt_namespaces)}
-    binding = {"validationActions": ["Deny"], **scope}
+        scope = {"matchResources": select_namespaces("NotIn", exempt_namespaces)}
+    binding = {"validationActions": ["Deny"], **({"paramRef": param_ref} if param_ref else {}), **scope}
     return _with_binding("Validating", name, policy, binding, **metadata)
 
 
@@ -126,9 +130,9 @@ def _expressions(**fields: Mapping[str, str] | None) -> dict[str, list[dict[str,
 def _match_namespaces(namespaces: Sequence[str]) -> dict[str, Any]:
     if len(namespaces) == 1:
         return {"namespaceSelector": {"matchLabels": {labels.NAMESPACE_NAME: namespaces[0]}}}
-    return _select_namespaces("In", namespaces)
+    return select_namespaces("In", namespaces)
 
 
-def _select_namespaces(operator: str, namespaces: Sequence[str]) -> dict[str, Any]:
+def select_namespaces(operator: str, namespaces: Sequence[str]) -> dict[str, Any]:
     expression = {"key": labels.NAMESPACE_NAME, "operator": operator, "values": list(namespaces)}
     return {"namespaceSelector": {"matchExpressions": [expression]}}

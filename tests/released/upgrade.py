@@ -43,6 +43,9 @@ FOR_DATABASE_VOLUMES = ("StorageClass.storage.k8s.io novacron-postgresql",)
 FOR_SECRET_STORE = ("novacron-secret-store",)
 """The name of the admission policy that 4.0 adds to a region with `secrets`."""
 
+FOR_PUBLIC_HOSTS = ("novacron-public-hosts",)
+"""The name of the admission policy that 4.0 adds to a region with a mesh and `dns.issuer`."""
+
 FOR_SIDECARS = ("novacron-api-internal", "novacron-consensus-internal")
 """The names of the VirtualServices that 3.7 adds to a region with a mesh."""
 
@@ -90,6 +93,7 @@ class Upgrade:
             is_policy = re.search(r"AdmissionPolicy.*-argocd(\.\d+)?$", verdict["object"])
             is_for_argocd = is_policy or verdict["object"] in OPTIONAL
             added = FOR_VOLUME_BACKUPS + FOR_DATABASE_VOLUMES + FOR_SECRET_STORE + FOR_SIDECARS
+            added += FOR_PUBLIC_HOSTS
             is_expected = is_for_argocd or verdict["object"].endswith(added)
             if not (is_expected and verdict["effect"] == "created"):
                 effects.add(verdict["effect"])
@@ -181,7 +185,7 @@ def without_announced_grants(project):
     """Remove the entries that let the core project sync the new objects, as the upgrade notes say."""
     spec = dict(project["spec"])
     cluster, namespaced = "clusterResourceWhitelist", "namespaceResourceWhitelist"
-    added = FOR_VOLUME_BACKUPS + FOR_SECRET_STORE
+    added = FOR_VOLUME_BACKUPS + FOR_SECRET_STORE + FOR_PUBLIC_HOSTS
     spec[cluster] = [each for each in spec[cluster] if each.get("name") not in added]
     storage_class = {"group": "storage.k8s.io", "kind": "StorageClass", "name": "novacron-postgresql"}
     spec[cluster] = [each for each in spec[cluster] if each != storage_class]

@@ -129,6 +129,9 @@ spec:
     name: novacron-postgresql-rebuilds
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
+    name: novacron-public-hosts
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicy
     name: novacron-secret-store
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
@@ -166,6 +169,9 @@ spec:
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-postgresql-rebuilds
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicyBinding
+    name: novacron-public-hosts
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-secret-store

@@ -14,7 +14,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.resources.admission import forbid_unless, match_writes, validating_policy
 from charts_py.resources.backup.backup import included_namespaces
-from charts_py.resources.mesh import client_identity, proxy_timeouts
+from charts_py.resources.mesh import client_identity, host_policy, proxy_timeouts
 from charts_py.resources.mesh import traffic as mesh_traffic
 from charts_py.resources.mesh.sidecar import bypass_ports, in_mesh
 from charts_py.resources.objects import add_on
@@ -33,6 +33,7 @@ def manifests(region: Region) -> list[Manifest]:
     objects = [*security_policies(region), *mesh_traffic.manifests(region), _telemetry()]
     objects += proxy_timeouts.manifests(region)
     objects += client_identity.manifests()
+    objects += host_policy.manifests(region)
     if region.backup.recovering:
         objects += _injection_policy(region)
     return objects
