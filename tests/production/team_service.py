@@ -20,6 +20,7 @@ from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.exposure import host_name
+from charts_py.resources.mesh import host_policy
 from tests.harness.kubectl import Object, as_list
 from tests.harness.report import Report, check_contains, check_equal
 from tests.istio.mesh import GATEWAY
@@ -43,18 +44,24 @@ IMAGE: Final = "registry.example.com/team/links:1.0.0"
 ENTRY: Final = f"novacron_{ENVIRONMENT}_{REGION}_team__links_api"
 
 _CHART: Final = """\
+from cdk8s_plus_35.k8s import Quantity
 from links import Links
 
 links = Links(app)
 links.web.node.remove_dependency(links.migration)
 links.node.try_remove_child("migration")
 path = "/spec/template/spec/containers/0"
+requests = {"cpu": Quantity.from_string("50m"), "memory": Quantity.from_string("64Mi")}
 cdk8s.ApiObject.of(links.web).add_json_patch(
     cdk8s.JsonPatch.replace(f"{path}/imagePullPolicy", "Never"),
-    cdk8s.JsonPatch.replace(f"{path}/resources/requests", {"cpu": "20m", "memory": "64Mi"}),
+    cdk8s.JsonPatch.replace(f"{path}/resources/requests", requests),
+    cdk8s.JsonPatch.replace(f"{path}/startupProbe/failureThreshold", 30),
 )
 """
-"""The example's chart, without its migration and with room on the suite's nodes."""
+"""The example's chart, without its migration and with room and time to start on the suite's nodes.
+
+cdk8s-plus converts a manifest after its patches, and drops a quantity that is a plain string.
+"""
 
 
 def run(platform: Platform, report: Report) -> None:
@@ -62,6 +69,10 @@ def run(platform: Platform, report: Report) -> None:
     report.step(deployed, partial(_deploy, platform))
     for result, check in (
         ("synth refuses another team's claim to the host or the entry", partial(check_synth, platform.fleet)),
+        (
+            "the cluster refuses another team's Gateway for the host",
+            partial(_check_foreign_gateway, platform),
+        ),
         ("Istio ignores another team's route for the host", partial(_check_foreign_route, platform)),
         ("the cluster and Vault deny the entry to another team", partial(_check_foreign_reads, platform)),
     ):
@@ -132,6 +143,13 @@ def _write_image(directory: Path) -> Path:
     return images.write_image(directory, IMAGE, layers, "python3", "/server.py")
 
 
+def _check_foreign_gateway(platform: Platform) -> None:
+    error = platform.kubectl.error_output(
+        "create", "--dry-run=server", "-f", "-", stdin=as_list([_gateway()])
+    )
+    check_contains(host_policy.MESSAGE, error)
+
+
 def _check_foreign_route(platform: Platform) -> None:
     """Apply a route without Git. The same route beside the gateway shows when Istio has seen both."""
     with _applied(platform, route(TEAM_NAMESPACE), route(names.ISTIO_NAMESPACE)):
@@ -147,9 +165,9 @@ def _check_foreign_reads(platform: Platform) -> None:
         check_contains(f"ValidatingAdmissionPolicy '{names.SECRET_STORE_POLICY}'", error)
 
     with _applied(platform, vault_store(serviceAccountRef={"name": "web"})):
-        events = partial(
-            kubectl, "get", "events", "-n", TEAM_NAMESPACE, "--field-selector=involvedObject.name=own"
-        )
+        # Vault's reason is not in the first line of the message, which is all that a table shows.
+        of_store = ("-n", TEAM_NAMESPACE, "--field-selector=involvedObject.name=own")
+        events = partial(kubectl, "get", "events", *of_store, "-o", "jsonpath={.items[*].message}")
         wait_for("Vault refuses the other team's login", lambda: "not authorized" in events(), events)
 
     # A SecretStore of the Kubernetes provider reads the platform's copy as one of the team's ServiceAccounts.
