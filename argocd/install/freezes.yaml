@@ -32,7 +32,7 @@ spec:
   - name: not-a-dry-run
     expression: '!request.dryRun'
   - name: changes-region
-    expression: oldObject == null || (!request.dryRun && (oldObject == null || (object.spec.?source.?name != oldObject.spec.?source.?name && oldObject.spec.?source.?targetRevision.orValue('').matches('^([0-9a-f]{40})?$')))) || object.spec.?destination != oldObject.spec.?destination || (object.metadata.?labels[?'novacron.io/part'].orValue('') == 'add-ons' && (object.spec.?source.?targetRevision != oldObject.spec.?source.?targetRevision || object.spec.?source.?repoURL != oldObject.spec.?source.?repoURL || object.spec.?source.?helm != oldObject.spec.?source.?helm))
+    expression: oldObject == null || (!request.dryRun && (oldObject == null || object.spec.?source.?name != oldObject.spec.?source.?name)) || object.spec.?destination != oldObject.spec.?destination || (object.metadata.?labels[?'novacron.io/part'].orValue('') == 'add-ons' && (object.spec.?source.?targetRevision != oldObject.spec.?source.?targetRevision || object.spec.?source.?repoURL != oldObject.spec.?source.?repoURL || object.spec.?source.?helm != oldObject.spec.?source.?helm))
   variables:
   - name: now
     expression: object.metadata.managedFields.map(entry, has(entry.time), timestamp(entry.time)).max()

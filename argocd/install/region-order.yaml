@@ -24,9 +24,18 @@ spec:
       - UPDATE
       resources:
       - applications
+    - apiGroups:
+      - novacron.io
+      apiVersions:
+      - v1alpha1
+      operations:
+      - CREATE
+      - UPDATE
+      resources:
+      - rolloutrecords
   matchConditions:
   - name: promotes
-    expression: '(oldObject == null || !(object.spec.?source.?targetRevision == oldObject.spec.?source.?targetRevision && object.spec.?source.?repoURL == oldObject.spec.?source.?repoURL && object.spec.?source.?helm == oldObject.spec.?source.?helm) || (oldObject.metadata.?annotations[?''novacron.io/override''].hasValue() && !object.metadata.?annotations[?''novacron.io/override''].hasValue())) && !request.dryRun && object.spec.?source.?chart == params.spec.?source.?chart && object.metadata.?labels[?''novacron.io/chart''].orValue('''') == params.metadata.?labels[?''novacron.io/chart''].orValue('''') && object.metadata.?labels[?''novacron.io/part''].orValue('''') == params.metadata.?labels[?''novacron.io/part''].orValue('''') && (object.metadata.?labels[?''novacron.io/environment''].orValue('''') != params.metadata.?labels[?''novacron.io/environment''].orValue('''') ? !request.dryRun && (oldObject == null || (object.spec.?source.?name != oldObject.spec.?source.?name && oldObject.spec.?source.?targetRevision.orValue('''').matches(''^([0-9a-f]{40})?$''))) && object.metadata.?annotations[?''novacron.io/after-release''].hasValue() && object.metadata.?labels[?''novacron.io/after''].orValue('''') == params.metadata.?labels[?''novacron.io/environment''].orValue('''') && !(params.metadata.?labels[?''novacron.io/region''].orValue('''') in object.metadata.?annotations[?''novacron.io/after-lost''].orValue('''').split('','')) : object.metadata.?annotations[?''novacron.io/waves''].hasValue())'
+    expression: '(oldObject == null || !(object.spec.?source.?targetRevision == oldObject.spec.?source.?targetRevision && object.spec.?source.?repoURL == oldObject.spec.?source.?repoURL && object.spec.?source.?helm == oldObject.spec.?source.?helm) || (oldObject.metadata.?annotations[?''novacron.io/override''].hasValue() && !object.metadata.?annotations[?''novacron.io/override''].hasValue())) && !request.dryRun && object.spec.?source.?chart == params.spec.?source.?chart && object.metadata.?labels[?''novacron.io/chart''].orValue('''') == params.metadata.?labels[?''novacron.io/chart''].orValue('''') && object.metadata.?labels[?''novacron.io/part''].orValue('''') == params.metadata.?labels[?''novacron.io/part''].orValue('''') && (object.metadata.?labels[?''novacron.io/environment''].orValue('''') != params.metadata.?labels[?''novacron.io/environment''].orValue('''') ? !request.dryRun && (oldObject == null || object.spec.?source.?name != oldObject.spec.?source.?name) && object.metadata.?annotations[?''novacron.io/after-release''].hasValue() && object.metadata.?labels[?''novacron.io/after''].orValue('''') == params.metadata.?labels[?''novacron.io/environment''].orValue('''') && !(params.metadata.?labels[?''novacron.io/region''].orValue('''') in object.metadata.?annotations[?''novacron.io/after-lost''].orValue('''').split('','')) : object.metadata.?annotations[?''novacron.io/waves''].hasValue())'
   variables:
   - name: isEarlierEnvironment
     expression: object.metadata.?labels[?'novacron.io/environment'].orValue('') != params.metadata.?labels[?'novacron.io/environment'].orValue('')
@@ -67,7 +76,7 @@ spec:
   - name: soakEnd
     expression: '[[variables.healthySince + variables.soak, variables.changedAt + variables.longestSoak].min(), variables.healthySince + variables.finalPart].max()'
   - name: now
-    expression: (object.?metadata.?managedFields.orValue([]).map(entry, entry.operation == 'Apply' && has(entry.time), timestamp(entry.time)) + [timestamp('1970-01-01T00:00:00Z')]).max()
+    expression: object.metadata.managedFields.map(entry, has(entry.time), timestamp(entry.time)).max()
   - name: needsResponse
     expression: variables.needsSoak && object.metadata.?annotations[?'argocd.argoproj.io/refresh'].hasValue() && !variables.isEarlierEnvironment
   - name: requestedAt
@@ -577,7 +586,7 @@ spec:
       - applications
   matchConditions:
   - name: changes-release
-    expression: (object.metadata.?annotations[?'novacron.io/after-release'].orValue('') != '' || object.metadata.?annotations[?'novacron.io/approval'].orValue('') != '') && !request.dryRun && (oldObject == null || (object.spec.?source.?name != oldObject.spec.?source.?name && oldObject.spec.?source.?targetRevision.orValue('').matches('^([0-9a-f]{40})?$')))
+    expression: (object.metadata.?annotations[?'novacron.io/after-release'].orValue('') != '' || object.metadata.?annotations[?'novacron.io/approval'].orValue('') != '') && ((!request.dryRun && (oldObject == null || object.spec.?source.?name != oldObject.spec.?source.?name)) || (!request.dryRun && object.metadata.?annotations[?'novacron.io/after-known'].orValue('') != '' && (oldObject == null || oldObject.metadata.?annotations[?'novacron.io/after-known'].orValue('') != object.metadata.?annotations[?'novacron.io/after-known'].orValue(''))))
   variables:
   - name: current
     expression: 'oldObject == null ? '''' : oldObject.spec.?source.?name.orValue(oldObject.spec.?source.?targetRevision.orValue(''''))'
@@ -586,9 +595,9 @@ spec:
     messageExpression: '''waiting for '' + string(object.metadata.?labels[?''novacron.io/after''].orValue('''')) + '', which is under an override'''
     reason: Forbidden
   - expression: object.metadata.?annotations[?'novacron.io/after-release'].orValue('') in ['', object.metadata.?annotations[?'novacron.io/after-found'].orValue('')]
-    messageExpression: '''waiting for '' + string(object.metadata.?labels[?''novacron.io/after''].orValue('''')) + '', which does not have this release yet'''
+    messageExpression: '''waiting for '' + string(object.metadata.?labels[?''novacron.io/after''].orValue('''')) + '', which has not proved this release yet'''
     reason: Forbidden
-  - expression: '!(object.metadata.?annotations[?''novacron.io/approval''].orValue('''') == ''every-release'' || (object.metadata.?annotations[?''novacron.io/approval''].orValue('''') == ''first-release'' && (oldObject == null || !oldObject.spec.?source.?targetRevision.hasValue()))) || (oldObject != null && oldObject.metadata.?annotations[?''novacron.io/approved''].orValue('''') == variables.current + ''..'' + object.spec.source.name)'
+  - expression: '!(object.metadata.?annotations[?''novacron.io/approval''].orValue('''') == ''every-release'' || (object.metadata.?annotations[?''novacron.io/approval''].orValue('''') == ''first-release'' && !request.dryRun && object.metadata.?annotations[?''novacron.io/after-known''].orValue('''') != '''' && (oldObject == null || oldObject.metadata.?annotations[?''novacron.io/after-known''].orValue('''') != object.metadata.?annotations[?''novacron.io/after-known''].orValue('''')))) || (oldObject != null && oldObject.metadata.?annotations[?''novacron.io/approved''].orValue('''') == variables.current + ''..'' + object.spec.source.name)'
     message: waiting for approval; run `novacron status`
     reason: Forbidden
 ---
@@ -629,8 +638,8 @@ spec:
   failurePolicy: Ignore
   reinvocationPolicy: Never
   paramKind:
-    apiVersion: argoproj.io/v1alpha1
-    kind: Application
+    apiVersion: novacron.io/v1alpha1
+    kind: RolloutRecord
   matchConstraints:
     resourceRules:
     - apiGroups:
@@ -642,9 +651,13 @@ spec:
       - UPDATE
       resources:
       - applications
+    objectSelector:
+      matchExpressions:
+      - key: novacron.io/after
+        operator: Exists
   matchConditions:
   - name: has-release
-    expression: '!request.dryRun && (oldObject == null || (object.spec.?source.?name != oldObject.spec.?source.?name && oldObject.spec.?source.?targetRevision.orValue('''').matches(''^([0-9a-f]{40})?$''))) && object.metadata.?annotations[?''novacron.io/after-release''].hasValue() && object.metadata.?labels[?''novacron.io/after''].orValue('''') == params.metadata.?labels[?''novacron.io/environment''].orValue('''') && !(params.metadata.?labels[?''novacron.io/region''].orValue('''') in object.metadata.?annotations[?''novacron.io/after-lost''].orValue('''').split('','')) && object.metadata.?labels[?''novacron.io/chart''].orValue('''') == params.metadata.?labels[?''novacron.io/chart''].orValue('''') && object.metadata.?labels[?''novacron.io/part''].orValue('''') == params.metadata.?labels[?''novacron.io/part''].orValue('''') && params.?status.?sync.?comparedTo.?source.?name.orValue('''') == object.metadata.?annotations[?''novacron.io/after-release''].orValue('''')'
+    expression: '!request.dryRun && (oldObject == null || object.spec.?source.?name != oldObject.spec.?source.?name) && object.metadata.?annotations[?''novacron.io/after-release''].hasValue() && object.metadata.?labels[?''novacron.io/after''].orValue('''') == params.metadata.?labels[?''novacron.io/environment''].orValue('''') && object.metadata.?labels[?''novacron.io/chart''].orValue('''') == params.metadata.?labels[?''novacron.io/chart''].orValue('''') && object.metadata.?labels[?''novacron.io/part''].orValue('''') == params.metadata.?labels[?''novacron.io/part''].orValue('''') && params.spec.?source.?name.orValue('''') == object.metadata.?annotations[?''novacron.io/after-release''].orValue('''')'
   mutations:
   - patchType: JSONPatch
     jsonPatch:
@@ -669,9 +682,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "0"
   paramRef:
@@ -699,9 +709,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "1"
   paramRef:
@@ -729,9 +736,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "2"
   paramRef:
@@ -759,9 +763,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "3"
   paramRef:
@@ -789,9 +790,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "4"
   paramRef:
@@ -819,9 +817,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "5"
   paramRef:
@@ -849,9 +844,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "6"
   paramRef:
@@ -879,9 +871,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "7"
   paramRef:
@@ -909,9 +898,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "8"
   paramRef:
@@ -939,9 +925,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "9"
   paramRef:
@@ -969,9 +952,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "10"
   paramRef:
@@ -999,9 +979,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "11"
   paramRef:
@@ -1029,9 +1006,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "12"
   paramRef:
@@ -1059,9 +1033,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "13"
   paramRef:
@@ -1089,9 +1060,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "14"
   paramRef:
@@ -1119,9 +1087,6 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: argocd
     objectSelector:
-      matchExpressions:
-      - key: novacron.io/after
-        operator: Exists
       matchLabels:
         novacron.io/order-shard: "15"
   paramRef:

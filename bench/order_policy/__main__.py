@@ -25,6 +25,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
 from charts_py.contract.settings.freeze import Freeze
+from charts_py.resources.argocd import records
 from charts_py.resources.argocd.applications import rollout_applications
 from charts_py.resources.argocd.deployed import HUB
 from charts_py.resources.argocd.environment_order import EnvironmentOrder
@@ -96,7 +97,7 @@ def _regions(environment: str) -> tuple[Region, ...]:
 
 
 def _applications(namespace: str, team: str) -> list[Manifest]:
-    """Return a team's Applications in all environments, in the order of a release."""
+    """Return a team's records, and then its Applications in all environments, in the order of a release."""
     environments = _environments(namespace)
     objects = [ObjectId(group="", kind="Service", namespace=team, name="web")]
     layer = partial(RegionLayer, name=f"app/{team}", instance=HUB, objects=objects)
@@ -105,12 +106,14 @@ def _applications(namespace: str, team: str) -> list[Manifest]:
         for environment in environments
     ]
     order = EnvironmentOrder(environments, itertools.chain(*layers))
-    applications = []
+    applications: list[Manifest] = []
+    own_records: list[Manifest] = []
     for environment, own_layers in zip(environments, layers, strict=True):
         rollout = rollout_applications(environment.argocd, own_layers, team, {})
         order.annotate(rollout, own_layers)
         applications += rollout
-    return applications
+        own_records += itertools.chain(*order.record_file(rollout, own_layers).values())
+    return own_records + applications
 
 
 def _next_release(application: Manifest) -> None:
@@ -138,6 +141,8 @@ def _create(hub: ControlPlane, namespace: str) -> list[Rollout]:
         for application in applications if namespace == WITH_POLICY else (first, last):
             application["spec"]["source"]["targetRevision"] = _COMMIT
             apply(hub, application)
+            if application["kind"] != "Application":
+                continue
             status = {**healthy_status(application, _SINCE), "resources": resources}
             refreshed = {"annotations": {labels.REFRESH: None}}
             hub.request(path_of(application), {"metadata": refreshed, "status": status})
@@ -184,7 +189,7 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
     with Supervisor() as supervisor:
         hub = start_control_plane(supervisor, start_etcd(supervisor), "hub", controllers=False)
         pid = supervisor.process_named("hub-apiserver").handle.pid
-        apply_crds(hub.kubectl, [yaml.load(crd.read_bytes(), yaml.CSafeLoader)])
+        apply_crds(hub.kubectl, [yaml.load(crd.read_bytes(), yaml.CSafeLoader), records.definition()])
         fleets = {namespace: _create(hub, namespace) for namespace in (WITH_POLICY, WITHOUT_POLICY)}
         _install_policies(hub, fleets[WITH_POLICY][-1])
 

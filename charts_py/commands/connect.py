@@ -10,7 +10,7 @@ import argparse
 import shlex
 import time
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Final
 
@@ -18,6 +18,7 @@ from charts_py import contexts
 from charts_py.commands import exit_codes, hub_options
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, text
+from charts_py.contract.argocd import records
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.hub import checks
@@ -54,8 +55,13 @@ EXIT_CODES = (
 # Under kubectl's default field manager, applying argocd-cm could delete the installation's other keys.
 _SERVER_SIDE: Final = ("--server-side", f"--field-manager={names.PRODUCT}")
 
+_RECORD_CRD_PATH: Final = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{records.CRD}"
+
 _POLICY_DELAY_SECONDS: Final = 3
 """API servers load new admission policies once a second, and do not report when they have."""
+
+_SCHEMA_DELAY_SECONDS: Final = 2
+"""API servers add new CRDs to their OpenAPI document once a second."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -103,8 +109,9 @@ def run(arguments: argparse.Namespace) -> int:
             print_diagnostic(f"warning: {checks.describe(unknown)}")
         _hand_over_to_helm(files, hub, kubectl)
         installation = _installation_steps(files, hub)
+        definitions = _definition_steps(files, hub)
         roots = _root_steps(files)
-        for step in (*installation, *roots):
+        for step in (*installation, *definitions, *roots):
             _apply(kubectl, step, "--dry-run=server")
 
         for step in installation:
@@ -113,6 +120,10 @@ def run(arguments: argparse.Namespace) -> int:
             time.sleep(_POLICY_DELAY_SECONDS)
             # Another controller can have reverted the changes.
             _require(checks.check_hub(files, hub.get), kubectl.context)
+        # Rollouts with an order, an approval or a freeze start now, so the policies must be active.
+        for step in definitions:
+            _create_without_labels(kubectl, step)
+            apply(step)
 
         switch = SourceSwitch(hub=hub, kubectl=kubectl)
         has_new_layer = any(step.name not in live for step in roots[1:])
@@ -251,6 +262,24 @@ def _installation_steps(files: HubFiles, hub: HubClient) -> list[_Step]:
         objects = [checks.settings_to_apply(files, settings)]
         steps.append(_Step(name="health checks", objects=objects, options=_SERVER_SIDE, advice=advice))
     return steps
+
+
+def _definition_steps(files: HubFiles, hub: HubClient) -> list[_Step]:
+    """Return a step for the CRD if the hub is known to lack it."""
+    if not files.definitions or hub.get(_RECORD_CRD_PATH) is not None:
+        return []
+    objects, advice = list(files.definitions), "This needs a cluster administrator"
+    return [_Step(name=f"CRD {records.CRD}", objects=objects, options=_SERVER_SIDE, advice=advice)]
+
+
+def _create_without_labels(kubectl: Kubectl, step: _Step) -> None:
+    """Create a CRD so that the step itself changes it once more, after its schema is published.
+
+    Argo CD needs that schema for a server-side diff, and loads the schemas only when a CRD changes.
+    """
+    unlabeled = [{**each, "metadata": {"name": each["metadata"]["name"]}} for each in step.objects]
+    _apply(kubectl, replace(step, objects=unlabeled))
+    time.sleep(_SCHEMA_DELAY_SECONDS)
 
 
 def _root_steps(files: HubFiles) -> list[_Step]:

@@ -78,7 +78,7 @@ def argocd_setting_risks(sources: Sources, destinations: Destinations) -> Iterat
     for fleet in sources.changed_fleet_files():
         if edits := [edit for edit in fleet.edits if edit.path[0] == "argocd" or edit.path == ("regions",)]:
             from charts_py.review.fleet.project_settings import weakened_project_risks
-            from charts_py.review.fleet.rollout_settings import unenforced_gate_risks, weakened_rollout_risks
+            from charts_py.review.fleet.rollout_settings import weakened_rollout_risks
 
             is_shared = all(Path(fleet.cause(edit).file).name == SHARED_FILE for edit in edits)
             file = f"fleet/{SHARED_FILE}" if is_shared else f"fleet/{fleet.environment}.yaml"
@@ -87,6 +87,5 @@ def argocd_setting_risks(sources: Sources, destinations: Destinations) -> Iterat
             for risk in (
                 *weakened_project_risks(*change),
                 *weakened_rollout_risks(*change, is_awaited=is_awaited),
-                *unenforced_gate_risks(*change),
             ):
                 yield risk.in_file(file)

@@ -146,6 +146,9 @@ AFTER_LOST: Final = "novacron.io/after-lost"
 AFTER_FOUND: Final = "novacron.io/after-found"
 """The last value of `AFTER_RELEASE` that a mutating policy has found in the earlier environment."""
 
+AFTER_KNOWN: Final = "novacron.io/after-known"
+"""The earlier environment, on a hub without mutating policies. A new value needs an approval."""
+
 APPROVAL: Final = "novacron.io/approval"
 """On a region's Application: which releases wait for a person."""
 

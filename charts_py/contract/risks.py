@@ -104,11 +104,6 @@ class RiskRule(StrEnum):
         DANGER,
         "PostgreSQL starts to confirm commits that no replica has. If it stops doing so, this is a warning.",
     )
-    CONNECT_NEEDED = (
-        "connect-needed",
-        WARNING,
-        "An environment gets its first order, approval or freeze, which a hub with older policies ignores.",
-    )
     CONNECTION_BLOCKED = (
         "connection-blocked",
         DANGER,
@@ -164,6 +159,11 @@ class RiskRule(StrEnum):
         "finding-introduced",
         WARNING,
         "The change introduces a validation finding, but the repository does not prove an outage.",
+    )
+    GATE_REMOVED = (
+        "gate-removed",
+        DANGER,
+        "An environment loses its order, an approval or a current freeze, so waiting releases roll out.",
     )
     HOOK_NEEDS_LATER_OBJECT = (
         "hook-needs-later-object",
@@ -325,7 +325,7 @@ class RiskRule(StrEnum):
     ROLLOUT_WEAKENED = (
         "rollout-weakened",
         WARNING,
-        "Waiting releases advance, because an order, a soak, an approval or a freeze is weakened.",
+        "Waiting releases advance, because the order of the regions or a soak is weakened.",
     )
     ROUTE_REMOVED = (
         "route-removed",

@@ -13,6 +13,7 @@ from charts_py.application_sets.generators import expand_application_set
 from charts_py.application_sets.templates import UnsupportedApplicationSetError
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, text, value_at
+from charts_py.contract.argocd import records
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.objects import annotation_values, is_skipped
 from charts_py.contract.manifest import Manifest, ObjectId
@@ -23,7 +24,8 @@ from charts_py.resources.argocd.deployed import HUB, Deployed, DeployedApplicati
 from charts_py.resources.argocd.projects import API_VERSION, Destination, Grants
 
 _HUB_DIRECTORIES: Final = ("applicationsets", rollout.DIRECTORY, INSTALL)
-_ROLLOUT_FILE: Final = re.compile(rf"{ARGOCD}/{rollout.DIRECTORY}/[^/]+/.+/{re.escape(rollout.FILE)}")
+_PROGRAMS: Final = "|".join(map(re.escape, (rollout.FILE, records.FILE)))
+_ROLLOUT_FILE: Final = re.compile(rf"{ARGOCD}/{rollout.DIRECTORY}/[^/]+/.+/(?:{_PROGRAMS})")
 _ADD_ON_ROLLOUT_FILE: Final = re.compile(rf"{ARGOCD}/{rollout.DIRECTORY}/[^/]+/{names.ADD_ONS}/[^/]+")
 _MIN_REGION_PATH_DEPTH: Final = 4
 """The minimum number of segments in the path of a file for a region's own Argo CD."""

@@ -8,6 +8,7 @@ from typing import Any
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, mappings, text
+from charts_py.contract.argocd import records
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.objects import sync_wave
 from charts_py.contract.manifest import Manifest
@@ -129,8 +130,16 @@ class LiveApplication(ArgoApplication):
 
     @property
     def unsynced_objects(self) -> set[str]:
+        """A record is omitted, because only the next environment waits for it."""
         resources = mappings(self.manifest, "status", "resources")
-        return {text(each, "name") for each in resources if each.get("status") == "OutOfSync"}
+        unsynced = [each for each in resources if each.get("status") == "OutOfSync"]
+        return {text(each, "name") for each in unsynced if each.get("kind") != records.KIND}
+
+    @property
+    def record_state(self) -> str:
+        """The sync status of a rollout's record, or "" if Argo CD lists none."""
+        resources = mappings(self.manifest, "status", "resources")
+        return next((text(each, "status") for each in resources if each.get("kind") == records.KIND), "")
 
     @property
     def awaits_objects(self) -> bool:

@@ -12,7 +12,6 @@ from charts_py.contract.accessors import text
 from charts_py.contract.argocd import releases
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.hub.application import LiveApplication
-from charts_py.hub.commits import COMMIT
 from charts_py.output.file_names import identity_of_file
 
 _CHANGE_LENGTH: Final = 12
@@ -26,6 +25,8 @@ class Gate:
     approval: str
     """The value of `labels.APPROVED` that admits the release."""
     is_open: bool
+    starts_waiting: bool = False
+    """Whether the approval also confirms that the earlier environment has a record."""
 
     @property
     def name(self) -> str:
@@ -66,15 +67,16 @@ def find_gates(generated: Iterable[Manifest], regions: Sequence[LiveApplication]
     for application in generated:
         scope = text(application, "metadata", "annotations", labels.APPROVAL)
         live = by_name.get(text(application, "metadata", "name"))
-        current = ""
-        if live is not None and live.exists:
-            current = releases.release_of(live.manifest)
-            if scope == releases.FIRST_RELEASE or not COMMIT.fullmatch(live.target):
-                continue
-        if scope and current != release:
+        stored = live.manifest if live is not None and live.exists else {}
+        current = releases.release_of(stored)
+        known = [text(each, "metadata", "annotations", labels.AFTER_KNOWN) for each in (stored, application)]
+        starts_waiting = known[1] not in ("", known[0])
+        if (scope and starts_waiting) or (scope == releases.EVERY_RELEASE and current != release):
             approval = releases.approval(current, release)
             is_open = live is not None and live.annotation(labels.APPROVED) == approval
-            gates.append(Gate(generated=application, approval=approval, is_open=is_open))
+            gates.append(
+                Gate(generated=application, approval=approval, is_open=is_open, starts_waiting=starts_waiting)
+            )
     return gates
 
 

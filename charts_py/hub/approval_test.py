@@ -7,10 +7,13 @@ from charts_py.hub.approval import change_id, changed_objects, find_gates
 from tests.fakes.live_applications import OLD, region
 
 
-def gates(scope, source, approved="", release="new"):
+def gates(scope, source, approved="", release="new", known=""):
     """Return the gates of a region whose live Application has this source, or is missing without one."""
-    live = region("west", annotations={labels.APPROVED: approved}) | {"spec": {"source": source}}
-    generated = region("west", annotations={labels.APPROVAL: scope} if scope else {})
+    live = region("west", annotations={labels.APPROVED: approved, labels.AFTER_KNOWN: known}) | {
+        "spec": {"source": source}
+    }
+    after = {labels.AFTER_KNOWN: "staging"} if scope == releases.FIRST_RELEASE else {}
+    generated = region("west", annotations={labels.APPROVAL: scope, **after} if scope else {})
     return find_gates([generated], [] if source is None else [LiveApplication(manifest=live)], release)
 
 
@@ -20,15 +23,23 @@ def gates(scope, source, approved="", release="new"):
         (releases.EVERY_RELEASE, {"targetRevision": OLD, "name": "old"}, ["old..new"]),
         (releases.EVERY_RELEASE, {"targetRevision": OLD, "name": "new"}, []),
         pytest.param(releases.EVERY_RELEASE, {"targetRevision": OLD}, [f"{OLD}..new"], id="overridden"),
-        pytest.param(releases.EVERY_RELEASE, {"targetRevision": "main"}, [], id="follows the branch"),
+        pytest.param(
+            releases.EVERY_RELEASE, {"targetRevision": "main"}, ["main..new"], id="follows the branch"
+        ),
         pytest.param(releases.EVERY_RELEASE, {}, ["..new"], id="placeholder"),
         (releases.FIRST_RELEASE, None, ["..new"]),
-        (releases.FIRST_RELEASE, {"targetRevision": OLD, "name": "old"}, []),
         ("", None, []),
     ],
 )
 def test_gate_exists_where_the_policy_requires_an_approval(scope, source, expected):
     assert [gate.approval for gate in gates(scope, source)] == expected
+
+
+@pytest.mark.parametrize("current", ["old", "new"])
+@pytest.mark.parametrize(("known", "is_gated"), [("staging", False), ("dev", True), ("", True)])
+def test_first_wait_for_an_environment_needs_an_approval(current, known, is_gated):
+    found = gates(releases.FIRST_RELEASE, {"targetRevision": OLD, "name": current}, known=known)
+    assert [gate.approval for gate in found] == ([f"{current}..new"] if is_gated else [])
 
 
 def test_change_depends_on_both_releases_but_not_on_the_commit_or_the_approval():

@@ -30,6 +30,8 @@ class HubFiles:
     """The ConfigMap `argocd-cm` with NovaCron's keys."""
     policies: list[Manifest]
     """The admission policies and their bindings."""
+    definitions: Sequence[Manifest] = ()
+    """The CRD that tells the rollouts that the hub has these policies."""
     roots: Mapping[str, list[Manifest]]
     """The root Application of each layer and its AppProject."""
     applications: list[Manifest]
@@ -84,6 +86,7 @@ def read_hub_files(root: Path, region: str = "") -> HubFiles:
         required_version=_required_version(fleet, applications),
         settings=settings[0],
         policies=[each for each in installed if "Admission" in each["kind"]],
+        definitions=[each for each in installed if each["kind"] == "CustomResourceDefinition"],
         roots=roots,
         applications=applications,
         paths=paths,

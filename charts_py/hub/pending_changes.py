@@ -20,6 +20,7 @@ from charts_py.contract.argocd import releases
 from charts_py.contract.finding import Finding, command_warning
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.repository import ARGOCD, layer_directory
+from charts_py.hub.application import LiveApplication
 from charts_py.hub.approval import Gate, PendingChange, change_id, changed_objects, find_gates
 from charts_py.hub.commits import COMMIT, Clone
 from charts_py.hub.files import parse_applications
@@ -76,7 +77,7 @@ class PendingChanges:
         gates = find_gates(desired.applications, rollout.regions, desired.release)
         if not gates or any(_is_too_early(gate, identity.layer, rollouts) for gate in gates):
             return None
-        if not self._has_commits(identity, [region.target for region in rollout.regions if region.exists]):
+        if not self._has_commits(identity, list(map(_running_commit, rollout.regions))):
             return None
 
         directories = [_directory(identity, each) for each in desired.applications]
@@ -105,7 +106,7 @@ class PendingChanges:
         return True
 
     def _changed_objects(self, rollout: Rollout, desired: _Desired, commit: str) -> dict[ObjectId, str]:
-        running = {region.name: region.target for region in rollout.regions if region.exists}
+        running = {region.name: _running_commit(region) for region in rollout.regions if region.exists}
         regions = []
         for application in desired.applications:
             if text(application, "metadata", "annotations", labels.OVERRIDE):
@@ -149,11 +150,16 @@ def _may_need_approval(rollout: Rollout) -> bool:
     )
 
 
+def _running_commit(region: LiveApplication) -> str:
+    """An Application that follows the branch has stayed at the commit before its first gate."""
+    return region.target if COMMIT.fullmatch(region.target) else region.applied
+
+
 def _is_too_early(gate: Gate, layer: str, rollouts: Sequence[Rollout]) -> bool:
-    """Return whether the earlier environment has no Application yet for which the order policy could wait."""
+    """Return whether the earlier environment has no record yet for which a policy could wait."""
     earlier = RolloutId(text(gate.generated, "metadata", "labels", labels.AFTER), layer)
-    regions = [region for each in rollouts if each.identity == earlier for region in each.regions]
-    return bool(earlier.environment) and not any(region.exists for region in regions)
+    parents = [each.parent for each in rollouts if each.identity == earlier and each.parent]
+    return gate.starts_waiting and not any(parent.record_state == "Synced" for parent in parents)
 
 
 def _rollout_directory(identity: RolloutId) -> str:

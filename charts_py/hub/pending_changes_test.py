@@ -3,6 +3,7 @@ from datetime import UTC, datetime
 import pytest
 
 from charts_py.contract import labels
+from charts_py.contract.argocd import records
 from charts_py.fleet.merge import deep_merge
 from charts_py.hub import report
 from charts_py.hub.files import read_hub_files
@@ -26,7 +27,7 @@ def fleet(tmp_path):
     return fleet
 
 
-def read(fleet, newest, **running):
+def read(fleet, newest, record="Synced", **running):
     """Return the shop's rollout when Argo CD sees `newest`. `running` has the commit of each environment."""
     generated = read_hub_files(fleet.root).applications
     live = []
@@ -37,7 +38,8 @@ def read(fleet, newest, **running):
         if commit:
             source = {"targetRevision": commit, "name": "running"}
             applied = deep_merge(application, {"metadata": {"uid": "1"}, "spec": {"source": source}})
-            status = healthy_status(applied, EARLIER) | {"resources": [{"name": "a", "status": "OutOfSync"}]}
+            resources = [{"name": "a", "status": "OutOfSync"}, {"kind": records.KIND, "status": record}]
+            status = healthy_status(applied, EARLIER) | {"resources": resources}
             live.append(applied | {"status": status})
 
     rollouts = find_rollouts(generated, live, datetime.now(UTC))
@@ -67,10 +69,17 @@ def test_change_keeps_its_id_and_age_until_its_own_layer_changes(fleet):
     assert read(fleet, fleet.commit(), **running)[0].change.id != rollout.change.id
 
 
-def test_first_release_can_be_approved_only_after_staging_has_its_application(fleet):
+def test_without_mutating_policies_a_first_release_can_be_approved_only_after_stagings_record(fleet):
+    fleet.set_environment("production", ["east", "west"], after="staging", kubernetes="1.35")
     commit = fleet.commit()
-    assert read(fleet, commit)[0].change is None
+    assert read(fleet, commit, "OutOfSync", staging=commit)[0].change is None
     assert set(read(fleet, commit, staging=commit)[0].change.objects.values()) == {"created"}
+
+
+def test_rollout_whose_record_the_hub_does_not_know_waits_for_connect(fleet):
+    commit = fleet.commit()
+    rollout, _ = read(fleet, commit, "Unknown", staging=commit, production=commit)
+    assert "Run `novacron connect`" in rollout.obstacle.reason
 
 
 def test_commit_that_cannot_be_fetched_is_reported(fleet):

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import text
-from charts_py.contract.argocd import freezes, order
+from charts_py.contract.argocd import freezes, order, records
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 from charts_py.hub.application import LiveApplication, RolloutBlocker
@@ -21,6 +21,11 @@ from charts_py.hub.approval import PendingChange
 from charts_py.hub.override_status import Override, find_overrides
 from charts_py.hub.reachability import with_reachability
 from charts_py.hub.rollbacks import Exposure
+
+_UNENFORCED: Final = (
+    f"it cannot sync its {records.KIND}, so the hub may not enforce the order, approvals and freezes. Run "
+    "`novacron connect`. If you set argocd.project, that project must also allow this kind"
+)
 
 
 class Goal(NamedTuple):
@@ -131,6 +136,10 @@ def _obstacle(
     if parent and (obstacle := parent.comparison_obstacle() or commit_obstacle(parent, goal)):
         return obstacle
 
+    # Argo CD cannot compare an object whose kind the hub lacks, or that the project does not allow.
+    if parent and parent.record_state == "Unknown":
+        return _override_obstacle(rollout) or parent.waiting(_UNENFORCED)
+
     if obstacle := _override_obstacle(rollout) or _region_obstacle(rollout, rollouts, now, goal):
         if parent and obstacle.since is None and parent.status("operationState", "phase") == "Running":
             return replace(obstacle, since=parent.status("operationState", "startedAt"))
@@ -226,10 +235,17 @@ def _environment_obstacle(earlier: Rollout, now: datetime) -> RolloutBlocker | N
             for each in regions
         ),
         _soak_obstacle(regions, now),
+        _record_obstacle(earlier.parent),
     ]
     if obstacle := next(filter(None, obstacles), None):
         return replace(obstacle, reason=f"{earlier.identity.environment} comes first, and {obstacle.reason}")
     return None
+
+
+def _record_obstacle(parent: LiveApplication | None) -> RolloutBlocker | None:
+    if parent is None or parent.record_state in ("", "Synced"):
+        return None
+    return parent.sync_obstacle()
 
 
 def _soak_obstacle(finished: Sequence[LiveApplication], now: datetime) -> RolloutBlocker | None:

@@ -29,8 +29,6 @@ class Timing:
     after: str | None = None
     needs_approval: bool = False
     is_override: bool = False
-    precedes_gates: bool = False
-    """Whether this commit adds an order, an approval or a freeze that can hold only later commits."""
     frozen: Frozen | None = None
     freezes: tuple[Freeze, ...] = ()
     """The freezes that are not over. One of them can start before the change is merged."""
@@ -65,11 +63,6 @@ def statements(timings: Sequence[Timing]) -> list[str]:
         conditions = [f"until {timing.after} runs this commit healthily"] if timing.after else []
         if timing.needs_approval:
             conditions.append("for an approval")
-        if timing.precedes_gates:
-            lines.append(
-                f"{_subject(timing, timings)} still follows {timing.revision}, so its new order, approval or "
-                "freeze does not hold this commit."
-            )
         if conditions:
             lines.append(f"{_subject(timing, timings)} waits {', and then '.join(conditions)}.")
     for environment, (timing, *_) in group_by(regular, lambda each: each.environment).items():

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from charts_py.causes.attribution import with_app_cause
 from charts_py.contract import names
+from charts_py.contract.argocd import gate_file
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
@@ -20,6 +21,8 @@ from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD, FORGOTTEN_FILE, GENERATED, layer_directory, path_in_region
 from charts_py.contract.settings.delivery import REPOSITORY_ROOT
 from charts_py.contract.settings.environment import Environment
+from charts_py.output.canonical import provenance_header
+from charts_py.output.ownership import with_own_path
 from charts_py.resources.argocd import argocd as argocd_files
 from charts_py.resources.argocd.add_ons import extra_namespaces
 from charts_py.resources.argocd.environment_order import EnvironmentOrder
@@ -196,7 +199,8 @@ def _build_tree(
 
     argocd = _build_and_check_argocd(fleet, layers, committed, session)
     findings_by_cluster[ARGOCD] = argocd.findings
-    session.units = {**_region_files(fleet, removals), ARGOCD: argocd.files}
+    region_files = _region_files(fleet, removals.files | _gate_files(fleet, layers))
+    session.units = {**region_files, ARGOCD: argocd.files}
     progress.advance(ARGOCD)
 
     # This comes last, so that the steps above run while the second build does.
@@ -284,10 +288,18 @@ def _with_hooks_and_handovers(
     return result
 
 
-def _region_files(fleet: _BuiltFleet, removals: Removals) -> dict[str, dict[str, bytes]]:
-    """Return the manifests and the records of removed objects, by output directory."""
+def _gate_files(fleet: _BuiltFleet, layers: Sequence[RegionLayer]) -> dict[str, bytes]:
+    files = {}
+    for layer in filter(EnvironmentOrder(fleet.environments, layers).has_gate_file, layers):
+        path = f"{layer.directory}/{gate_file.NAME}"
+        files[path] = f"// {with_own_path(provenance_header('fleet/'), path)}\n{gate_file.PROGRAM}".encode()
+    return files
+
+
+def _region_files(fleet: _BuiltFleet, other_files: Mapping[str, bytes]) -> dict[str, dict[str, bytes]]:
+    """Return the manifests and the other files of the regions, by output directory."""
     units = {f"{GENERATED}/{path}": dict(build.files) for path, build in fleet.builds.items()}
-    for path, content in removals.files.items():
+    for path, content in other_files.items():
         relative_path = path_in_region(path)
         units[path.removesuffix(f"/{relative_path}")][relative_path] = content
     return units

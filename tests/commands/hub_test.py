@@ -13,6 +13,7 @@ import pytest
 import yaml
 
 from charts_py.contract import labels
+from charts_py.contract.argocd import records
 from charts_py.fleet.read import read_regions
 from charts_py.hub.source_switch import find_outdated_parents
 from charts_py.resources.argocd.health import APPLICATION_KEY, REDIS_KEY
@@ -36,6 +37,7 @@ BINDING = (
 )
 CORE = f"{APPLICATIONS}/novacron-core"
 ARGOCD = ("-n", "argocd")
+CRD_STEP = f"CRD {records.CRD}"
 
 
 @pytest.fixture(scope="module")
@@ -71,6 +73,7 @@ def conditions():
 def hub(cluster, fleet, conditions):
     for path in (POLICIES, APPLICATIONS, SETTINGS, "/apis/apps/v1/namespaces/argocd/statefulsets"):
         cluster.kubectl("delete", "--raw", path)
+    cluster.kubectl("delete", "crd", records.CRD, "--ignore-not-found")
     cluster.kubectl("create", "configmap", "argocd-cm", *ARGOCD, "--from-literal=url=ours")
     stopped = Event()
     with ThreadPoolExecutor() as pool:
@@ -120,7 +123,7 @@ def report_as_healthy(hub, name, revision):
 
 def test_connect_applies_the_layers_only_after_the_add_ons_are_healthy(hub, fleet):
     result = json.loads(novacron_output(fleet, "connect", "--timeout=0", "--json", code=1))
-    assert result["applied"] == ["admission policies", "health checks", "novacron-add-ons"]
+    assert result["applied"] == ["admission policies", "health checks", CRD_STEP, "novacron-add-ons"]
     assert names(hub, APPLICATIONS) == ["novacron-add-ons"]
     assert hub.request(SETTINGS)["data"]["url"] == "ours"
     assert "novacron-core is missing" in novacron(fleet, "status").stderr
@@ -285,7 +288,7 @@ def test_helm_can_update_the_health_checks_after_connect(hub, fleet, helm_upgrad
 
     helm_upgrade(values=generated).check_returncode()
     result = json.loads(novacron_output(fleet, "connect", "--timeout=0", "--json", code=1))
-    assert result["applied"] == ["admission policies", "novacron-add-ons"]
+    assert result["applied"] == ["admission policies", CRD_STEP, "novacron-add-ons"]
     assert [each["manager"] for each in hub.request(SETTINGS)["metadata"]["managedFields"]] == ["helm"]
 
 

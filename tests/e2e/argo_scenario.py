@@ -12,6 +12,7 @@ from charts_py.contract import names
 from tests.docs.doc_examples import examples
 from tests.e2e.argo_fleet import LAYERS, ArgoFleet, all_applications, region_applications
 from tests.e2e.region_scenario import Suite
+from tests.e2e.rollout_records import publish_record_schema
 from tests.harness import apply, argo
 from tests.harness.control_plane import ControlPlane
 from tests.harness.fake_metrics_api import FakeMetricsApi
@@ -150,6 +151,7 @@ def _first_push(context: HubContext) -> str:
     kubectl = context.argo.kubectl
     (commands,) = examples("docs/reference/argocd-files.md", "novacron-core.yaml")
     kubectl.shell(f"cd {context.fleet.repository.root}\n{commands}")
+    publish_record_schema(kubectl)
     settings = kubectl.get("configmap", "argocd-cm", "-n", argo.NAMESPACE)["data"]
     if not EXISTING_SETTINGS.items() <= settings.items():
         raise CheckError(f"existing settings were lost; only {sorted(settings)} are left")

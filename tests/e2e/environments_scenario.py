@@ -11,7 +11,9 @@ from functools import partial
 from typing import Any, Final
 
 from charts_py.contract import names
+from charts_py.contract.argocd import records
 from tests.e2e.region_scenario import Suite
+from tests.e2e.rollout_records import publish_record_schema
 from tests.fakes.ordered_fleet import OrderedFleet
 from tests.harness import argo
 from tests.harness.control_plane import write_kubeconfig
@@ -25,6 +27,9 @@ _SOAK_SECONDS: Final = 20
 _MERGE_SECONDS: Final = 8
 """How often the other team merges. Argo CD sees several of its commits during each soak."""
 _ROLLBACK_SECONDS: Final = 60
+
+_POLICY_SECONDS: Final = 3
+"""The API server loads new policies once a second."""
 
 _STAGING: Final = ("test",)
 _PRODUCTION: Final = ("east", "west")
@@ -51,6 +56,8 @@ _FAILING_HOOK: Final = {
 
 def run_environments(suite: Suite, report: Report) -> None:
     steps = {
+        "a hub without the policies holds the commit that adds argocd.after": _check_missing_policies,
+        "with the policies, production waits for a response from staging after its soak": _check_record,
         "a release and a new team wait for staging's soak, while another team keeps merging": _check_order,
         "a failed hook holds its own team, but no production-only change of another": _check_failed_hook,
         "a rollback in staging keeps an approved release out of production": _check_staging_rollback,
@@ -58,7 +65,7 @@ def run_environments(suite: Suite, report: Report) -> None:
         "a rollback in production passes the order and the approval within a minute": _check_rollback,
     }
     with suite.supervisor.scope():
-        previous = "environments: a running fleet gets argocd.after"
+        previous = "environments: Argo CD syncs two environments without an order"
         lab = report.step_with_result(previous, lambda: _start(suite))
         for name, check in steps.items() if lab else ():
             report.step(f"environments: {name}", partial(check, lab), needs=previous)
@@ -90,6 +97,11 @@ class _Lab:
     def configure(self, staging: dict[str, Any] | None = None, **production: Any) -> None:
         self.fleet.set_environment("staging", _STAGING, soak=f"{_SOAK_SECONDS}s", **(staging or {}))
         self.fleet.set_environment("production", _PRODUCTION, after="staging", **production)
+
+    def install(self, *paths: str) -> None:
+        for path in paths:
+            file = self.fleet.root / "argocd" / path
+            self.hub.kubectl("apply", "--server-side", "--field-manager=novacron", "-f", file)
 
     def merge(self) -> str:
         novacron_output(self.fleet, "synth")
@@ -151,14 +163,58 @@ def _start(suite: Suite) -> _Lab:
     for team in ("shop", "search"):
         lab.fleet.release(team, "1")
     lab.merge()
-    for path in ("argocd/install", "argocd/novacron-app.yaml"):
-        lab.hub.kubectl("apply", "--server-side", "--field-manager=novacron", "-f", lab.fleet.root / path)
-    lab.wait("every region runs the shop", lambda: lab.runs("shop", "1", list(lab.clusters)))
-
-    lab.configure()
-    lab.merge()
-    lab.run("novacron status --wait --timeout 120 --environment staging")
+    lab.install("install/argocd-cm.yaml", "install/syncs.yaml", "novacron-app.yaml")
+    for team in ("shop", "search"):
+        lab.wait(f"every region runs {team}", partial(lab.runs, team, "1", list(lab.clusters)))
     return lab
+
+
+def _check_missing_policies(lab: _Lab) -> None:
+    lab.configure()
+    lab.fleet.release("shop", "ordered")
+    commit = lab.merge()
+
+    def is_refused() -> bool:
+        rollout = lab.applications()[names.rollout_application("production", "app/shop")]
+        message = rollout.get("status", {}).get("operationState", {}).get("message", "")
+        return argo.operation_revision(rollout) == commit and "tasks are not valid" in message
+
+    def names_the_cause() -> bool:
+        output = lab.run("novacron status --environment production --layer app/shop")
+        return f"cannot sync its {records.KIND}" in output
+
+    lab.wait("Argo CD refuses to sync the rollout", is_refused)
+    lab.wait("status names the cause", names_the_cause)
+    lab.wait("staging, which has no gate, runs the release", lambda: lab.runs("shop", "ordered", _STAGING))
+    check_equal("the shop's releases", ["1", "1"], lab.releases("shop"))
+
+
+def _check_record(lab: _Lab) -> None:
+    lab.install("install/region-order.yaml", "install/freezes.yaml")
+    time.sleep(_POLICY_SECONDS)
+    lab.install("install")
+    publish_record_schema(lab.hub.kubectl)
+    # Both rollouts can be in a backoff of a minute, and the API server takes 30 seconds to find a new CRD.
+    lab.wait("production runs the release", lambda: lab.runs("shop", "ordered"), 300)
+
+    path = f"/apis/{records.API_VERSION}/namespaces/{argo.NAMESPACE}/{records.PLURAL}"
+    record = lab.hub.request(f"{path}/{names.rollout_application('staging', 'app/shop')}")
+    staging = lab.applications()[names.region_application("staging", _STAGING[0], "app/shop")]
+    synced, promoted = (lab.syncs(region, "shop")[-1] for region in (_STAGING[0], _PRODUCTION[0]))
+    soak_end = datetime.fromisoformat(synced["deployedAt"]) + timedelta(seconds=_SOAK_SECONDS)
+    if (refreshed := _applied_at(staging)) < soak_end:
+        raise CheckError(f"staging was last refreshed at {refreshed}, before its soak ended at {soak_end}")
+    recorded, started = _applied_at(record), datetime.fromisoformat(promoted["deployStartedAt"])
+    if not soak_end <= recorded <= started:
+        raise CheckError(
+            f"the record of {recorded} is not between {soak_end} and production's sync at {started}"
+        )
+    lab.run("novacron status --wait --timeout 120 --environment staging")
+
+
+def _applied_at(manifest: Object) -> datetime:
+    entries = manifest["metadata"]["managedFields"]
+    return max(datetime.fromisoformat(entry["time"]) for entry in entries if entry["operation"] == "Apply")
 
 
 def _check_order(lab: _Lab) -> None:

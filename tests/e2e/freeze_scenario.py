@@ -14,10 +14,11 @@ from zoneinfo import ZoneInfo
 
 import yaml
 
-from charts_py.contract import names
+from charts_py.contract import labels, names
 from charts_py.contract.accessors import text, value_at
 from tests.e2e.history.clusters import chart_repository
 from tests.e2e.region_scenario import Suite
+from tests.e2e.rollout_records import publish_record_schema
 from tests.e2e.teams_scenario import TeamsContext
 from tests.fakes.team_fleet import TeamFleet, config_map, fleet_file
 from tests.harness import argo
@@ -92,7 +93,7 @@ class _Lab(TeamsContext):
 
 def run_freezes(suite: Suite, report: Report) -> None:
     steps = {
-        "freezes: the first freeze takes over the running Applications": _check_first_freeze,
+        "freezes: the first freeze holds its own commit, and keeps the Applications": _check_first_freeze,
         "freezes: a weekly freeze holds teams and add-ons, and no other environment": _check_weekly,
         "freezes: self-heal continues": _check_self_heal,
         "freezes: lifting a freeze frees everything that waited": _check_lifting,
@@ -144,13 +145,14 @@ def _start(suite: Suite, report: Report, stack: ExitStack) -> _Lab:
     lab.release("1")
     for path in ("install", "novacron-app.yaml", "novacron-add-ons.yaml"):
         lab.apply(f"argocd/{path}")
+    publish_record_schema(hub)
     lab.wait_for_value("test", "1")
     lab.wait_for_add_on("staging", "test", "1")
     return lab
 
 
 def _check_first_freeze(lab: _Lab) -> None:
-    """The freeze applies at once, so it must let the rollout pin a region that follows the branch."""
+    """The region follows the branch, so it would sync the commit before any policy saw it."""
     shop, parent = (
         names.region_application("staging", "test", "app/shop"),
         names.add_ons_application("staging"),
@@ -163,12 +165,20 @@ def _check_first_freeze(lab: _Lab) -> None:
 
     before = uids()
     lab.configure("staging", add_on="1", freezes=[_freeze("weekend", _WEEKLY)])
+    lab.release("held")
+    lab.wait_for_denial(names.rollout_application("staging", "app/shop"), "frozen by weekend")
+    # Argo CD ignores a failed comparison for three minutes, unless it follows a refresh.
+    lab.argo.kubectl("annotate", "application", shop, "-n", argo.NAMESPACE, f"{labels.REFRESH}=hard")
+    lab.wait_for_denial(shop, "waits until its rollout passes")
+    check_equal("the release in staging", "1", lab.value("test"))
+
+    lab.configure("staging", add_on="1", freezes=[_freeze("future", _DATED, start_days=1)])
     lab.release("1")
     lab.wait(
         "the region is pinned",
         lambda: text(lab.argo.application(shop), "spec", "source", "targetRevision") == lab.commits["1"],
     )
-    lab.argo.wait_until_settled([parent], seconds=120, revision=lab.commits["1"])
+    lab.argo.wait_until_settled([shop, parent], seconds=120, revision=lab.commits["1"])
     check_equal("the Applications", before, uids())
 
 

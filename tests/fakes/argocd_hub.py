@@ -23,9 +23,9 @@ APPLICATION_CRD: Final[Object] = {
 
 
 def path_of(application: Object) -> str:
-    return "/apis/argoproj.io/v1alpha1/namespaces/{namespace}/applications/{name}".format(
-        **application["metadata"]
-    )
+    """Return the path of an Application, or of a rollout's record."""
+    metadata, plural = application["metadata"], f"{application['kind'].lower()}s"
+    return f"/apis/{application['apiVersion']}/namespaces/{metadata['namespace']}/{plural}/{metadata['name']}"
 
 
 def apply(hub: ControlPlane, application: Object, *, dry_run: bool = False) -> None:

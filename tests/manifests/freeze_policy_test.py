@@ -108,7 +108,7 @@ def test_denial_names_only_the_freezes_that_apply(hub):
         pytest.param({"old": "1.0.0", "new": "1.1.0", "part": "add-ons"}, False, id="add-on version"),
         pytest.param({"old": {"helm": {"a": 1}}, "new": {"helm": {}}, "part": "add-ons"}, False, id="values"),
         pytest.param({"new": {**NEW, "name": OLD["name"]}}, True, id="unrelated commit"),
-        pytest.param({"old": "main"}, True, id="first pin"),
+        pytest.param({"old": "main"}, False, id="first pin"),
         pytest.param({"dry_run": True}, True, id="comparison"),
         pytest.param(OVERRIDE, True, id="override"),
     ],

@@ -8,9 +8,10 @@ from urllib.error import HTTPError
 import pytest
 
 from charts_py.contract import labels
-from charts_py.contract.argocd import order, releases
+from charts_py.contract.argocd import order, records, releases
 from charts_py.fleet.merge import deep_merge
 from charts_py.resources.argocd.order_policy import region_order_policy, shard_label
+from charts_py.resources.argocd.records import definition
 from charts_py.resources.argocd.release_policies import release_policies
 from tests.fakes.argocd_hub import APPLICATION_CRD, apply, healthy_status, path_of
 from tests.harness.apply import apply_crds
@@ -26,6 +27,7 @@ FAILED_EARLIER = {"status": {"operationState": {"phase": "Failed", "syncResult":
 SOAK_MINUTES = 10
 OVERRIDDEN = {"metadata": {"annotations": {labels.OVERRIDE: NEW}}}
 REFRESHED = {"metadata": {"annotations": {labels.REFRESH: None}}}
+RECORD = "record"
 WITHOUT_MUTATION = "kube-public"
 NO_RESPONSE = "a, which has not responded since its soak ended"
 
@@ -36,6 +38,13 @@ def ago(minutes):
 
 def healthy_for(minutes):
     return {"status": {"health": {"lastTransitionTime": ago(minutes)}}}
+
+
+def record_of(application):
+    """Return a record with the source and the order of an Application."""
+    record = {"apiVersion": records.API_VERSION, "kind": records.KIND, "spec": {"destination": None}}
+    record["metadata"] = {"labels": {labels.REGION: None}}
+    return deep_merge(application, record)
 
 
 class Rollout:
@@ -78,8 +87,9 @@ class Rollout:
         self.hub.request(path, {"metadata": {"managedFields": entries}, "status": {"backdated": minutes}})
 
     def denial(self, region, revision=NEW, dry_run=False, **source):
+        application = self.application(region, revision, **source)
         try:
-            apply(self.hub, self.application(region, revision, **source), dry_run=dry_run)
+            apply(self.hub, record_of(application) if region == RECORD else application, dry_run=dry_run)
         except HTTPError as error:
             message = json.load(error)["message"]
             return message.rpartition(f"waiting for {self.team}-")[2]
@@ -106,7 +116,7 @@ def wait_for_policy(hub):
 def hub():
     with Supervisor() as supervisor:
         hub = start_control_plane(supervisor, start_etcd(supervisor), "hub", controllers=False)
-        apply_crds(hub.kubectl, [APPLICATION_CRD])
+        apply_crds(hub.kubectl, [APPLICATION_CRD, definition()])
         probe = Rollout(hub)
         probe.runs("a")
         hub.kubectl.apply(
@@ -308,6 +318,19 @@ def test_soak_needs_a_successful_refresh_after_its_end(hub, result, denial):
     assert rollout.promote("b") == denial
 
 
+@pytest.mark.parametrize(("result", "denial"), [("Synced", None), ("Unknown", "a, which is Unknown")])
+def test_record_needs_a_successful_refresh_of_the_last_wave_after_its_soak(hub, result, denial):
+    rollout = soaked_rollout(hub, minutes_ago=0)
+    rollout.waves = ("a",)
+    assert rollout.promote(RECORD) == NO_RESPONSE
+
+    apply(hub, rollout.application("a"))
+    assert rollout.promote(RECORD) == NO_RESPONSE
+
+    hub.request(path_of(rollout.application("a")), REFRESHED | {"status": {"sync": {"status": result}}})
+    assert rollout.promote(RECORD) == denial
+
+
 def test_hanging_refresh_holds_the_release_but_a_slow_one_does_not(hub):
     rollout = soaked_rollout(hub, minutes_ago=30)
     first = rollout.application("a")
@@ -349,6 +372,7 @@ def test_override_is_admitted_and_its_removal_waits_for_the_soak(hub, commit):
 
 
 NO_RELEASE = "which does not have this release yet"
+UNPROVED = "staging, which has not proved this release yet"
 NEEDS_APPROVAL = "approval; run `novacron status`"
 
 
@@ -371,14 +395,20 @@ class Environments:
         application["metadata"]["labels"] |= {labels.ENVIRONMENT: environment, labels.CHART: self.team}
         return application
 
+    def staging_proves(self, release="staging-2"):
+        apply(self.hub, record_of(self.application("staging", RECORD, NEW, release)))
+
     def staging_runs(self, release="staging-2", patch=None, *, region="s", revision=NEW, minutes=60):
+        self.staging_proves()
         application = self.application("staging", region, revision, release)
         apply(self.hub, application)
         state = {"status": healthy_status(application, ago(minutes))}
         return self.hub.request(path_of(application), deep_merge(state, patch or {}, keep_nulls=True))
 
-    def production_runs(self, release="one", revision=OLD):
-        apply(self.hub, self.application("production", "p", revision, release))
+    def production_runs(self, release="one", revision=OLD, known=""):
+        application = self.application("production", "p", revision, release)
+        application["metadata"]["annotations"] = {labels.AFTER_KNOWN: known} if known else {}
+        apply(self.hub, application)
 
     def approve(self, current, new):
         patch = {"metadata": {"annotations": {labels.APPROVED: releases.approval(current, new)}}}
@@ -401,6 +431,12 @@ class Environments:
         probe = Environments(self.hub)
         probe.staging_runs()
         wait_until("the mutating policy finds a release", lambda: probe.denial() is None, seconds=60)
+        if self.namespace == WITHOUT_MUTATION:
+            probe = Environments(self.hub, namespace=WITHOUT_MUTATION)
+            probe.staging_proves("staging-1")
+            wait_until(
+                "the policy sees a record", lambda: probe.denial(uuid.uuid4().hex) == UNPROVED, seconds=60
+            )
         return self.denial(*arguments, **options)
 
 
@@ -448,7 +484,7 @@ def test_release_waits_while_the_earlier_environment_has_no_application(hub, is_
     team = Environments(hub)
     if not is_new:
         team.production_runs()
-    assert team.promote() == f"staging, {NO_RELEASE}"
+    assert team.promote() == UNPROVED
     team.staging_runs()
     assert team.promote() is None
 
@@ -461,10 +497,28 @@ def test_commit_that_leaves_the_release_unchanged_needs_neither_staging_nor_an_a
     assert team.promote("one") is None
 
 
-def test_rollout_pins_an_application_that_follows_the_branch(hub):
+@pytest.mark.parametrize("namespace", ["default", WITHOUT_MUTATION])
+@pytest.mark.parametrize("has_application", [True, False], ids=["healthy in the cache", "being renamed"])
+def test_release_waits_for_the_record_of_the_earlier_environment(hub, namespace, has_application):
+    team = Environments(hub, namespace=namespace)
+    team.production_runs()
+    if has_application:
+        team.staging_runs()
+    team.staging_proves("staging-1")
+    assert team.promote() == UNPROVED
+
+    team.staging_runs()
+    assert team.promote() is None
+
+
+def test_application_that_follows_the_branch_is_pinned_only_after_the_gates(hub):
     team = Environments(hub, {labels.AFTER_RELEASE: "staging-2", labels.APPROVAL: releases.EVERY_RELEASE})
     team.production_runs("", "main")
-    assert team.promote() is None
+    assert team.promote() == UNPROVED
+    team.staging_runs()
+    assert team.promote() == NEEDS_APPROVAL
+    team.approve("main", "two")
+    assert team.denial() is None
 
 
 def test_release_waits_for_the_soak_of_the_earlier_environment(hub):
@@ -512,8 +566,15 @@ def test_commit_cannot_approve_itself(hub):
     assert team.promote("two") == NEEDS_APPROVAL
 
 
-def test_without_mutating_policies_only_the_first_release_needs_an_approval(hub):
+@pytest.mark.parametrize("release", ["one", "two"], ids=["unchanged", "changed"])
+@pytest.mark.parametrize("known", [None, "", "dev", "staging"])
+def test_without_mutating_policies_only_the_first_wait_needs_an_approval(hub, known, release):
     annotations = {labels.AFTER_RELEASE: "staging-2", labels.APPROVAL: releases.FIRST_RELEASE}
-    new, existing = (Environments(hub, annotations, WITHOUT_MUTATION) for _ in range(2))
-    existing.production_runs()
-    assert (new.promote(), existing.denial()) == (NEEDS_APPROVAL, None)
+    team = Environments(hub, annotations | {labels.AFTER_KNOWN: "staging"}, WITHOUT_MUTATION)
+    if known is not None:
+        team.production_runs(known=known)
+    assert team.promote(release) == (None if known == "staging" else NEEDS_APPROVAL)
+
+    if known is not None:
+        team.approve("one", release)
+        assert (team.denial(release), team.denial("three")) == (None, None)

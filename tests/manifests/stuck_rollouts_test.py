@@ -209,6 +209,7 @@ WAITING = {
 """One release finishes, and the next one waits from minute 20."""
 ADMITTED = WAITING | {syncs("eu"): "1+0x17 2+0x380 3+0x400"}
 """The first region gets it at minute 400, and no other region follows."""
+ONE_REGION = {series: values for series, values in ADMITTED.items() if series not in map(info, REGIONS[1:])}
 
 
 @pytest.mark.validator
@@ -219,6 +220,7 @@ ADMITTED = WAITING | {syncs("eu"): "1+0x17 2+0x380 3+0x400"}
         pytest.param("lab", {"after": "dev"}, WAITING | BUSY_NEIGHBOR, 450, False, id="earlier environment"),
         pytest.param("lab", {"approval": True}, ADMITTED | BUSY_NEIGHBOR, 485, False, id="soak afterwards"),
         pytest.param("lab", {"approval": True}, ADMITTED, 500, True, id="no progress afterwards"),
+        pytest.param("lab", {"approval": True}, ONE_REGION, 500, False, id="self-heal of the only region"),
         pytest.param("lab", {"approval": True}, FREQUENT_MERGES, 420, True, id="starved"),
         pytest.param("lab", {"after": "dev"}, UNHEALTHY, 31, True, id="unhealthy region"),
         pytest.param("other", {"after": "lab"}, WAITING, 120, True, id="another environment"),

@@ -31,6 +31,9 @@ OPTIONAL = {
 }
 """The objects in `argocd/install/optional/`, which only the user applies."""
 
+FOR_GATES = "CustomResourceDefinition.apiextensions.k8s.io rolloutrecords.novacron.io"
+"""The object that 4.0 installs on a hub after the admission policies."""
+
 FOR_VOLUME_BACKUPS = (
     *("novacron-backup-claims", "novacron-backup-coverage", "novacron-volume-policy"),
     *("novacron-backup-excluded-files", "novacron-backup-excluded-snapshots", "novacron-backup-password"),
@@ -91,7 +94,7 @@ class Upgrade:
             if self.follows_from_version(verdict) or restricts_etcd(verdict):
                 continue
             is_policy = re.search(r"AdmissionPolicy.*-argocd(\.\d+)?$", verdict["object"])
-            is_for_argocd = is_policy or verdict["object"] in OPTIONAL
+            is_for_argocd = is_policy or verdict["object"] in {*OPTIONAL, FOR_GATES}
             added = FOR_VOLUME_BACKUPS + FOR_DATABASE_VOLUMES + FOR_SECRET_STORE + FOR_SIDECARS
             added += FOR_PUBLIC_HOSTS
             is_expected = is_for_argocd or verdict["object"].endswith(added)

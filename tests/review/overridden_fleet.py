@@ -112,11 +112,13 @@ def remove_the_soak(root):
     return fleet.report(code=0)
 
 
-def require_an_approval(root):
+def remove_the_approval(root):
     fleet = OverriddenFleet.with_layout(root)
     fleet.set_argocd(approval=True)
+    fleet.release()
+    fleet.set_argocd(approval=None)
     fleet.set_objects()
-    return fleet.report(code=0)
+    return fleet.report(code=1)
 
 
 def release_a_rolled_back_image(root):

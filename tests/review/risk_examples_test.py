@@ -28,8 +28,8 @@ from tests.fakes.routes import ingress
 from tests.review.overridden_fleet import (
     hold_a_region,
     release_a_rolled_back_image,
+    remove_the_approval,
     remove_the_soak,
-    require_an_approval,
 )
 from tests.review.small_fleet import SmallFleet, risks
 from tests.review.upgrade_examples import istio_upgrade, list_an_add_on
@@ -150,7 +150,7 @@ FLEET_EXAMPLES = {
     "setting-not-applied.mesh": join_the_mesh,
     "route-shared": serve_the_host_of_another_team,
     "service-exposed": lambda root: risks(expose_service(root).report()),
-    "connect-needed": lambda root: risks(require_an_approval(root)),
+    "gate-removed": lambda root: risks(remove_the_approval(root)),
     "rollout-weakened": lambda root: risks(remove_the_soak(root)),
 }
 

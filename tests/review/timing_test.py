@@ -121,25 +121,30 @@ def test_override_passes_the_order_the_approval_and_the_freeze(tmp_path):
     assert report(fleet)["when"] == ["production gets its override without waiting."]
 
 
-@pytest.mark.parametrize(("remaining", "warns"), [([CURRENT], False), ([PAST, FUTURE], True)])
-def test_lifting_a_current_freeze_is_a_warning(tmp_path, remaining, warns):
+@pytest.mark.parametrize(("remaining", "is_lifted"), [([CURRENT], False), ([PAST, FUTURE], True)])
+def test_lifting_a_current_freeze_needs_acceptance(tmp_path, remaining, is_lifted):
     fleet = create(tmp_path, freezes=[PAST, CURRENT, FUTURE])
     configure(fleet, "production", freezes=remaining)
     fleet.commit()
-    assert [risk["rule"] for risk in report(fleet)["risks"]] == (["rollout-weakened"] if warns else [])
+    risks = [(risk["severity"], risk["rule"]) for risk in report(fleet)["risks"]]
+    assert risks == ([("danger", "gate-removed")] if is_lifted else [])
 
 
-@pytest.mark.parametrize("gate", [{"after": "staging"}, {"approval": True}, {"freezes": [CURRENT]}])
-def test_first_gate_of_a_single_region_does_not_hold_its_own_commit(tmp_path, gate):
+@pytest.mark.parametrize(
+    ("gate", "statement"),
+    [
+        ({"after": "staging"}, f"{AFTER_STAGING}."),
+        ({"approval": True}, "production waits for an approval."),
+        ({"freezes": [CURRENT]}, FROZEN),
+    ],
+)
+def test_first_gate_of_a_single_region_holds_its_own_commit(tmp_path, gate, statement):
     fleet = create(tmp_path)
     configure(fleet, "production", **gate)
     release(fleet, "2", "shop")
 
-    together, ungated = report(fleet)["when"]
-    assert together.startswith("production and staging change together")
-    assert ungated == (
-        "production still follows main, so its new order, approval or freeze does not hold this commit."
-    )
+    result = report(fleet)
+    assert (result["when"], result["risks"]) == (["staging changes first.", statement], [])
 
 
 def test_shorter_soak_of_a_single_staging_region_is_a_warning(tmp_path):

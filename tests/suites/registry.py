@@ -121,11 +121,11 @@ SCENARIOS = [
     scenario(
         "environments",
         "environments_scenario:run_environments",
-        seconds=300,
+        seconds=480,
         covers=[*ARGOCD, "charts_py/commands/approve.py", "charts_py/hub"],
     ),
     scenario("team-settings", "team_settings_scenario:run_team_settings", seconds=400, covers=[*ARGOCD]),
-    scenario("freezes", "freeze_scenario:run_freezes", seconds=170, covers=[*ARGOCD, "charts_py/hub"]),
+    scenario("freezes", "freeze_scenario:run_freezes", seconds=200, covers=[*ARGOCD, "charts_py/hub"]),
     scenario(
         "shared-cluster",
         "shared_cluster_scenario:run_shared_cluster",

@@ -4,9 +4,10 @@ import json
 import posixpath
 
 import pytest
+import yaml
 
 from charts_py.contract import labels
-from charts_py.contract.argocd import releases
+from charts_py.contract.argocd import gate_file, records, releases
 from charts_py.resources.argocd.rollout import from_jsonnet
 from tests.fakes.ordered_fleet import OrderedFleet
 from tests.fakes.team_fleet import config_map
@@ -146,11 +147,84 @@ def test_approval_applies_to_an_environment_or_a_layer(fleet, settings, shop, se
     ]
 
 
+def record(fleet, environment):
+    """Return the wave of the shop's record, whether its CRD may be missing, and what it proves."""
+    (manifest,) = from_jsonnet(
+        (fleet.root / f"argocd/rollouts/{environment}/app/shop/{records.FILE}").read_text()
+    )
+    annotations = manifest["metadata"]["annotations"]
+    proof = [annotations.get(key) for key in (labels.WAVES, labels.SOAK, labels.REFRESH)]
+    proof.append(manifest["spec"]["source"].get("name"))
+    return annotations[labels.SYNC_WAVE], labels.SYNC_OPTIONS in annotations, list(filter(None, proof))
+
+
+@pytest.mark.parametrize(
+    ("settings", "wave", "proof"),
+    [
+        ({"soak": "1m"}, "2", ["a b", "60s", "normal"]),
+        ({"lostRegions": ["a"]}, "1", ["b"]),
+        ({"regionByRegion": False}, "1", ["a,b"]),
+        ({"regionByRegion": False, "lostRegions": ["a"]}, "0", ["b"]),
+    ],
+)
+def test_record_follows_the_regions_of_staging_and_stops_production_without_its_crd(
+    fleet, settings, wave, proof
+):
+    fleet.set_environment("staging", ["a", "b"], **settings)
+    fleet.commit()
+    assert record(fleet, "staging") == (wave, True, [*proof, "release of staging"])
+    assert record(fleet, "production") == ("0", False, [])
+    project = fleet.read("argocd/applicationsets/app/AppProject.argoproj.io_argocd_novacron-app-rollout.yaml")
+    assert records.KIND in [each["kind"] for each in project["spec"]["namespaceResourceWhitelist"]]
+
+
+def test_record_beside_an_override_proves_nothing_and_lets_only_the_override_pass_without_its_crd(fleet):
+    commit = fleet.commit()
+    fleet.set_environment("staging", ["test"], layers={"app/shop": {"overrides": {"test": commit}}})
+    overrides = {"app/shop": {"overrides": {"west": commit}}}
+    fleet.set_environment("production", ["east", "west"], after="staging", layers=overrides)
+    fleet.commit()
+    assert record(fleet, "staging") == record(fleet, "production") == ("-1", True, [])
+
+
+def test_first_gate_stops_an_application_that_follows_the_branch_until_its_rollout_replaces_it(fleet):
+    def excluded():
+        return applications(fleet, "production")["east"]["spec"]["source"]["directory"].get("exclude")
+
+    def gate_files():
+        return [file.parent.relative_to(fleet.root).as_posix() for file in fleet.root.rglob(gate_file.NAME)]
+
+    fleet.set_environment("production", ["east"])
+    fleet.commit()
+    fleet.set_environment("production", ["east"], after="staging")
+    gated = fleet.commit()
+    novacron_output(fleet, "synth", "--check")
+    assert (gate_files(), excluded()) == (["generated/production/east/app/shop"], gate_file.NAME)
+
+    fleet.commit("--forget-removed")
+    assert (gate_files(), excluded()) == ([], None)
+    assert "NOT EVALUATED" not in novacron_output(fleet, "diff", "HEAD^")
+
+    fleet.set_environment("production", ["east"], layers={"app/shop": {"overrides": {"east": gated}}})
+    fleet.commit()
+    assert excluded() == gate_file.NAME
+
+
+def test_without_mutating_policies_every_region_names_staging_and_one_binding_reads_all_records(fleet):
+    fleet.set_environment("production", ["east", "west"], after="staging", kubernetes="1.35")
+    fleet.commit()
+    regions = applications(fleet, "production").values()
+    assert [each["metadata"]["annotations"][labels.AFTER_KNOWN] for each in regions] == ["staging"] * 2
+    *_, binding = yaml.safe_load_all((fleet.root / "argocd/install/region-order.yaml").read_text())
+    assert binding["spec"]["paramRef"]["selector"] == {}
+
+
 def test_fleet_without_the_keys_has_no_releases(fleet):
     fleet.set_environment("production", ["east", "west"])
     fleet.commit()
     assert not (fleet.root / "argocd/rollouts/staging/app/shop/applications.jsonnet").exists()
     assert not list(fleet.root.glob("argocd/**/*.libsonnet"))
+    assert not list(fleet.root.rglob(records.FILE))
     assert (
         "release" not in (fleet.root / "argocd/rollouts/production/app/shop/applications.jsonnet").read_text()
     )

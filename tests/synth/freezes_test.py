@@ -6,6 +6,7 @@ import pytest
 import yaml
 
 from charts_py.contract import labels
+from charts_py.contract.argocd import records
 from charts_py.contract.argocd.objects import is_skipped
 from charts_py.resources.argocd.rollout import from_jsonnet, release_reference
 from tests.fakes.team_fleet import TeamFleet, config_map, fleet_file
@@ -15,6 +16,7 @@ from tests.review.small_fleet import risks
 WEEKEND = {"name": "weekend", "start": "Fri 16:00", "end": "Mon 08:00", "timeZone": "Europe/Berlin"}
 HOLIDAY = {**WEEKEND, "name": "holiday", "start": "2030-12-20 18:00", "end": "2031-01-06 08:00"}
 IN_ROOT, IN_PARENT = "argocd/applicationsets/add-ons/lab/one.yaml", "argocd/rollouts/lab/add-ons/one.yaml"
+RECORD = "argocd/rollouts/lab/add-ons/_record.yaml"
 
 
 def configure(fleet, **argocd):
@@ -60,7 +62,7 @@ def test_freeze_pins_a_single_region_and_hands_its_add_ons_to_their_own_parent(f
     fleet.commit()
     novacron_output(fleet, "synth", "--check")
     report = json.loads(novacron_output(fleet, "diff", "HEAD^", "--json"))
-    assert risks(report) == {"warning connect-needed"}
+    assert risks(report) == set()
 
     (core,) = from_jsonnet((fleet.root / "argocd/rollouts/lab/core/applications.jsonnet").read_text())
     for application in (core, fleet.read(IN_PARENT)):
@@ -68,11 +70,13 @@ def test_freeze_pins_a_single_region_and_hands_its_add_ons_to_their_own_parent(f
             "weekend,Fri 16:00,Mon 08:00,Europe/Berlin;"
             "holiday,2030-12-20 18:00,2031-01-06 08:00,Europe/Berlin"
         )
+    assert fleet.read(RECORD)["kind"] == records.KIND
     assert core["spec"]["source"]["name"] == release_reference("lab")
     assert is_skipped(fleet.read(IN_ROOT))
 
     configure(fleet)
     fleet.commit()
+    assert not (fleet.root / RECORD).exists()
     assert labels.FREEZES not in fleet.read(IN_PARENT)["metadata"]["annotations"]
     assert is_skipped(fleet.read(IN_ROOT))
 

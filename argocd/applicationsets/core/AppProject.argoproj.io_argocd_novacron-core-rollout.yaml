@@ -22,3 +22,5 @@ spec:
   namespaceResourceWhitelist:
   - group: argoproj.io
     kind: Application
+  - group: novacron.io
+    kind: RolloutRecord

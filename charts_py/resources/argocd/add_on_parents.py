@@ -14,11 +14,17 @@ from charts_py.contract.argocd.application import RESOURCES_FINALIZER
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.settings.environment import Environment
-from charts_py.resources.argocd import handover, rollout
+from charts_py.resources.argocd import handover, records, rollout
 from charts_py.resources.argocd.applications import SYNC_POLICY
 from charts_py.resources.argocd.comparison import SERVER_SIDE_DIFF
 from charts_py.resources.argocd.deployed import ADOPTED, Deployed
-from charts_py.resources.argocd.projects import Destination, argocd_object, git_source
+from charts_py.resources.argocd.projects import (
+    Destination,
+    argocd_object,
+    git_source,
+    project_file,
+    rollout_project,
+)
 
 _Files = dict[str, list[Manifest]]
 
@@ -31,22 +37,41 @@ def with_parents(
 ) -> _Files:
     """Return the files of a hub, with such add-ons moved out of the root Application's `directory`."""
     result = dict(files)
+    has_records = any(each.argocd.freezes for each in environments if _add_on_files(files, directory, each))
     for environment in environments:
-        paths = [path for path in files if path.startswith(f"{directory}/{environment.name}/")]
+        paths = _add_on_files(files, directory, environment)
         # A parent stays after the last freeze, because deleting it would delete the add-ons' Applications.
         if not paths or not (environment.argocd.freezes or deployed.has_add_on_parent(environment.name)):
             continue
 
         own_directory = rollout.directory(environment.name, names.ADD_ONS)
         result[f"{directory}/{environment.name}.yaml"] = [_parent(environment, own_directory)]
+        argocd = environment.argocd
+        result |= project_file(
+            directory, argocd, rollout_project(names.ADD_ONS, argocd, has_records=has_records)
+        )
+        if argocd.freezes:
+            # A region's name cannot contain `_`.
+            result[f"{own_directory}/_record.yaml"] = [_record(environment)]
         for path in paths:
             applications = result.pop(path)
             result[f"{own_directory}/{path.rpartition('/')[2]}"] = applications
             if copies := _hand_over(applications, deployed):
                 result[path] = copies
             for application in applications:
-                application["metadata"]["annotations"] |= freezes.to_annotations(environment.argocd.freezes)
+                application["metadata"]["annotations"] |= freezes.to_annotations(argocd.freezes)
     return result
+
+
+def _add_on_files(files: Mapping[str, list[Manifest]], directory: str, environment: Environment) -> list[str]:
+    return [path for path in files if path.startswith(f"{directory}/{environment.name}/")]
+
+
+def _record(environment: Environment) -> Manifest:
+    own_labels = {labels.ENVIRONMENT: environment.name, labels.PART: names.ADD_ONS}
+    return records.plain_record(
+        environment.argocd, names.add_ons_application(environment.name), 0, own_labels
+    )
 
 
 def _hand_over(applications: Sequence[Manifest], deployed: Deployed) -> list[Manifest]:
@@ -63,7 +88,7 @@ def _hand_over(applications: Sequence[Manifest], deployed: Deployed) -> list[Man
 def _parent(environment: Environment, directory: str) -> Manifest:
     argocd = environment.argocd
     spec = {
-        "project": argocd.project or names.fleet_project(names.ADD_ONS),
+        "project": argocd.project or names.rollout_project(names.ADD_ONS),
         "source": git_source(argocd, argocd.path(f"{ARGOCD}/{directory}"), {"recurse": True}),
         "destination": Destination.of_applications(argocd).manifest(argocd.namespace),
         "syncPolicy": SYNC_POLICY,

@@ -31,6 +31,7 @@ from charts_py.resources.argocd import (
     order_policy,
     overrides,
     patches,
+    records,
     release_policies,
     stuck_rollouts,
     sync_policies,
@@ -62,6 +63,7 @@ from charts_py.resources.argocd.projects import (
     Destination,
     Grants,
     fleet_project,
+    project_file,
     region_project,
     rollout_project,
 )
@@ -133,7 +135,7 @@ def layer_files(
     if hub_settings:
         hub_layers = [layer for layer in layers if layer.instance == HUB]
         result |= _project_files(hub_settings, hub_layers, deployed)
-        result |= _earlier_rollout_projects(hub_settings, hub_layers, deployed)
+        result |= _earlier_rollout_projects(hub_settings, hub_layers, environment_order, deployed)
         targets = []
         for environment in hub:
             targets += [(Destination.named(region.cluster), region) for region in environment.regions]
@@ -150,12 +152,15 @@ def layer_files(
     return result | _install_files(environments, layers) if result else {}
 
 
-def _earlier_rollout_projects(argocd: ArgoCd, layers: Sequence[RegionLayer], deployed: Deployed) -> Files:
+def _earlier_rollout_projects(
+    argocd: ArgoCd, layers: Sequence[RegionLayer], environment_order: EnvironmentOrder, deployed: Deployed
+) -> Files:
     """Return the projects of earlier rollouts. Argo CD cannot delete a rollout without its project."""
     result: Files = {}
     for part in {layer.name.partition("/")[0] for layer in layers}:
         if (HUB, names.rollout_project(part)) in deployed.projects:
-            result |= _project_file(f"applicationsets/{part}", argocd, rollout_project(part, argocd))
+            project = rollout_project(part, argocd, has_records=environment_order.has_records(part))
+            result |= project_file(f"applicationsets/{part}", argocd, project)
     return result
 
 
@@ -182,6 +187,7 @@ def _install_files(environments: Sequence[Environment], layers: Sequence[RegionL
                 namespace, has_mutating_policies=synced[0].has_mutating_policies
             )
             result[install.FREEZES_FILE] += freeze_policy.freeze_policy(namespace)
+            result[install.RECORDS_FILE] = [records.definition()]
     return {**result, **stuck_rollouts.files(environments)}
 
 
@@ -252,8 +258,10 @@ def _hub_files(
         applications = rollout_applications(argocd, layers, namespace, previous_waves)
         environment_order.annotate(applications, layers)
         result |= _rollout_files(argocd, layers, applications)
+        result |= environment_order.record_file(applications, layers)
     if has_rollout or names.is_chart_layer(name):
-        result |= _project_file(directory, argocd, rollout_project(part, argocd))
+        project = rollout_project(part, argocd, has_records=environment_order.has_records(part))
+        result |= project_file(directory, argocd, project)
     if names.is_chart_layer(name):
         parent = charts_application_set(argocd, environment)
         applications = _chart_applications(argocd, layers, namespace, has_rollout=has_rollout)
@@ -342,7 +350,7 @@ def _project_files(argocd: ArgoCd, layers: Sequence[RegionLayer], deployed: Depl
         layer = groups[0][0]
         generated = region_project(project, layer.name, argocd, grants)
         patched = patches.patched_project(generated, [group[0] for group in groups])
-        result |= _project_file(_project_directory(layer), argocd, patched)
+        result |= project_file(_project_directory(layer), argocd, patched)
     return result
 
 
@@ -384,7 +392,7 @@ def _add_on_files(
             result[f"{directory}/{region.environment}/{region.name}.yaml"] = applications
     if result:
         result |= _root_files(names.ADD_ONS, argocd, directory, ("AppProject", "Application"), root)
-        result |= _project_file(directory, argocd, argocd_add_ons.charts_project(argocd, regions, deployed))
+        result |= project_file(directory, argocd, argocd_add_ons.charts_project(argocd, regions, deployed))
     return result
 
 
@@ -393,15 +401,6 @@ def _root_files(layer: str, argocd: ArgoCd, directory: str, kinds: tuple[str, ..
         raise UserError("argocd.repoURL is missing: set it to the Git repository that contains generated/")
     projects = [fleet_project(layer, argocd, kinds)] if argocd.project is None else []
     return {f"{root}.yaml": [*projects, root_application(layer, argocd, f"argocd/{directory}")]}
-
-
-def _project_file(directory: str, argocd: ArgoCd, project: Manifest) -> Files:
-    """Return the file for an AppProject, or no file if `argocd.project` names an existing project."""
-    if argocd.project is not None:
-        return {}
-    # An environment name cannot contain `_`, so this name never collides with an environment's file.
-    name = f"AppProject.argoproj.io_{argocd.namespace}_{project['metadata']['name']}.yaml"
-    return {f"{directory}/{name}": [project]}
 
 
 def _shared_settings(environments: Sequence[Environment]) -> ArgoCd:

@@ -10,14 +10,16 @@ import posixpath
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 
-from charts_py.contract import labels
-from charts_py.contract.argocd import order, releases
+from charts_py.contract import labels, names
+from charts_py.contract.argocd import gate_file, order, releases
+from charts_py.contract.argocd.records import FILE as RECORD_FILE
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment, earlier_environments
-from charts_py.resources.argocd import rollout
+from charts_py.resources.argocd import records, rollout
+from charts_py.resources.argocd.deployed import ADOPTED
 from charts_py.resources.argocd.layers import RegionLayer
 from charts_py.resources.argocd.order_policy import shard_label
 
@@ -31,9 +33,25 @@ class EnvironmentOrder:
 
     def has_releases(self, environment: str, layer: str) -> bool:
         """Return whether a layer needs the IDs of its releases, and therefore a rollout."""
+        return self._is_awaited(environment) or self._is_gated(environment, layer)
+
+    def has_records(self, part: str) -> bool:
+        """Return whether a rollout of this layer, or of one of its charts, writes a record."""
+        return any(
+            layer.partition("/")[0] == part and self.has_releases(environment, layer)
+            for environment, layer in self._layers
+        )
+
+    def has_gate_file(self, layer: RegionLayer) -> bool:
+        """Return whether a gated layer's Application may still follow the branch."""
+        return ADOPTED in layer.handovers and self._is_gated(layer.region.environment, layer.name)
+
+    def _is_awaited(self, environment: str) -> bool:
+        return any(other.argocd.after == environment for other in self._environments.values())
+
+    def _is_gated(self, environment: str, layer: str) -> bool:
         argocd = self._environments[environment].argocd
-        is_awaited = any(other.argocd.after == environment for other in self._environments.values())
-        return is_awaited or argocd.after is not None or argocd.needs_approval(layer) or bool(argocd.freezes)
+        return argocd.after is not None or argocd.needs_approval(layer) or bool(argocd.freezes)
 
     def _awaited_layers(self, environment: str, layer: str) -> list[RegionLayer]:
         """Return the layer in each region of the earlier environment, or [] if it does not wait."""
@@ -58,12 +76,17 @@ class EnvironmentOrder:
         for application, layer in zip(applications, layers, strict=True):
             metadata = application["metadata"]
             metadata["labels"] |= shard_label(first_environment.name, name)
+            if awaited and not environment.argocd.has_mutating_policies:
+                # Every region has it, so that neither an override nor a lost region asks for an approval.
+                metadata["annotations"][labels.AFTER_KNOWN] = awaited[0].region.environment
             if layer.override:
                 # Otherwise the approval for ending one override would also end an identical later one.
                 metadata["annotations"][labels.APPROVED] = "none"
                 continue
 
             application["spec"]["source"]["name"] = rollout.release_reference(environment.name)
+            if self.has_gate_file(layer):
+                application["spec"]["source"]["directory"]["exclude"] = gate_file.NAME
             is_first = not order.earlier_regions(application)
             if awaited and (is_first or is_rolled_back):
                 earlier = self._environments[awaited[0].region.environment]
@@ -73,6 +96,22 @@ class EnvironmentOrder:
                 metadata["annotations"] |= _approval_annotations(
                     environment.argocd, name, waits=bool(awaited)
                 )
+
+    def record_file(
+        self, applications: Sequence[Manifest], layers: Sequence[RegionLayer]
+    ) -> dict[str, list[Manifest]]:
+        """Return the record of a rollout whose Applications are annotated, by its path in `argocd/`."""
+        environment, name = layers[0].region.environment, layers[0].name
+        if not self.has_releases(environment, name):
+            return {}
+        record = records.rollout_record(
+            self._environments[environment].argocd,
+            names.rollout_application(environment, name),
+            applications,
+            is_gated=self._is_gated(environment, name),
+            is_awaited=self._is_awaited(environment),
+        )
+        return {f"{rollout.directory(environment, name)}/{RECORD_FILE}": [record]}
 
     def release_programs(self, files: Mapping[str, Sequence[str]]) -> dict[str, str]:
         """Return the programs that compute the releases' IDs, by their paths in `argocd/`.
@@ -104,6 +143,6 @@ def _approval_annotations(argocd: ArgoCd, layer: str, *, waits: bool) -> dict[st
     if argocd.needs_approval(layer):
         return {labels.APPROVAL: releases.EVERY_RELEASE}
     if waits and not argocd.has_mutating_policies:
-        # Only a mutating policy can tell that the earlier environment has no Application yet.
+        # Only a mutating policy can tell that the earlier environment has no record yet.
         return {labels.APPROVAL: releases.FIRST_RELEASE}
     return {}

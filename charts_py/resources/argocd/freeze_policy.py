@@ -16,7 +16,7 @@ from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.freeze import WEEKDAYS
 from charts_py.resources.admission import forbid_unless, match_writes, validating_policy
-from charts_py.resources.argocd.order_policy import CHANGES_RELEASE, annotation_of, label_of
+from charts_py.resources.argocd.order_policy import CHANGES_RELEASE, NOW, annotation_of, label_of
 from charts_py.resources.argocd.projects import API_VERSION, COMPONENT
 
 NAME: Final = f"{names.PRODUCT}-freezes"
@@ -78,8 +78,7 @@ _APPLIES: Final = (
 """`contract/argocd/freezes.py` makes the same decision."""
 
 _VARIABLES: Final = {
-    # CEL has no clock, but the API server has just recorded the time of this request.
-    "now": "object.metadata.managedFields.map(entry, has(entry.time), timestamp(entry.time)).max()",
+    "now": NOW,
     "freezes": f"object.metadata.annotations['{labels.FREEZES}'].split(';').map(entry, entry.split(','))",
     "active": (
         f"variables.freezes.map(freeze, {_APPLIES}, {_NAME} + ' until ' + {_END} + ' (' + {_ZONE} + ')')"

@@ -28,6 +28,9 @@ ORDER_FILE: Final = "install/region-order.yaml"
 
 FREEZES_FILE: Final = "install/freezes.yaml"
 
+RECORDS_FILE: Final = "install/rollout-records.yaml"
+"""kubectl applies a directory in alphabetical order, and this file must follow the two above."""
+
 # These two are YAML, but not manifests. kubectl skips them because of their extensions.
 HELM_VALUES_FILE: Final = "install/helm.values"
 OPERATOR_PATCH_FILE: Final = "install/operator.patch"

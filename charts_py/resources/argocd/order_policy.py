@@ -3,7 +3,8 @@
 A rollout promotes a commit by changing the source of a region's Application (`object`). The API server
 evaluates the policy once for each Application that it could be waiting for (`params`). A denial fails the
 rollout's sync, which Argo CD retries. The regions of the earlier environment count as one more wave, and
-are compared by release instead of by commit. See `docs/development/rollout-mechanism.md`.
+are compared by release instead of by commit. A rollout's record
+is admitted like a region after the last wave. See `docs/development/rollout-mechanism.md`.
 """
 
 from __future__ import annotations
@@ -13,11 +14,10 @@ from copy import deepcopy
 from typing import Final
 
 from charts_py.contract import labels, names
-from charts_py.contract.argocd import order
+from charts_py.contract.argocd import order, records
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.admission import match_writes, validating_policy
 from charts_py.resources.argocd.projects import API_VERSION, COMPONENT
-from charts_py.resources.argocd.rollout import COMMIT_LENGTH
 
 _SHARDS: Final = 16
 """The number of bindings. Even a status update is evaluated against every Application of its binding.
@@ -25,7 +25,7 @@ _SHARDS: Final = 16
 A binding per rollout would be cheaper, but each new team would be unprotected until someone applied it.
 """
 
-PARAMETERS: Final = {"apiVersion": API_VERSION, "kind": "Application"}
+_PARAMETERS: Final = {"apiVersion": API_VERSION, "kind": "Application"}
 
 _NEVER: Final = "'1970-01-01T00:00:00Z'"
 
@@ -65,12 +65,13 @@ def _applied_at(application: str) -> str:
     return f"({times} + [timestamp({_NEVER})]).max()"
 
 
+NOW: Final = "object.metadata.managedFields.map(entry, has(entry.time), timestamp(entry.time)).max()"
+"""CEL has no clock, but the API server has just recorded the time of this request."""
+
 _WAS_OVERRIDDEN: Final = _has_annotation("oldObject", labels.OVERRIDE)
 
 CHANGES_RELEASE: Final = (
-    "!request.dryRun && (oldObject == null || (object.spec.?source.?name != oldObject.spec.?source.?name "
-    # A rollout pins an Application that follows the branch. A denial would let it go on following.
-    f"&& oldObject.spec.?source.?targetRevision.orValue('').matches('^([0-9a-f]{{{COMMIT_LENGTH}}})?$')))"
+    "!request.dryRun && (oldObject == null || object.spec.?source.?name != oldObject.spec.?source.?name)"
 )
 """False for a commit that leaves the layer's manifests in this environment unchanged."""
 
@@ -84,8 +85,11 @@ _IS_EARLIER_ENVIRONMENT: Final = (
 
 AWAITS_ENVIRONMENT: Final = (
     f"{CHANGES_RELEASE} && {_has_annotation('object', labels.AFTER_RELEASE)} "
-    f"&& {label_of('object', labels.AFTER)} == {label_of('params', labels.ENVIRONMENT)} "
-    f"&& !({label_of('params', labels.REGION)} "
+    f"&& {label_of('object', labels.AFTER)} == {label_of('params', labels.ENVIRONMENT)}"
+)
+
+_AWAITS_REGION: Final = (
+    f"{AWAITS_ENVIRONMENT} && !({label_of('params', labels.REGION)} "
     f"in {annotation_of('object', labels.AFTER_LOST)}.orValue('').split(','))"
 )
 
@@ -99,7 +103,7 @@ _PROMOTES: Final = " && ".join(
         # Each add-on has its own order, like each layer.
         "object.spec.?source.?chart == params.spec.?source.?chart",
         SAME_LAYER,
-        f"({_IS_EARLIER_ENVIRONMENT} ? {AWAITS_ENVIRONMENT} : {_has_annotation('object', labels.WAVES)})",
+        f"({_IS_EARLIER_ENVIRONMENT} ? {_AWAITS_REGION} : {_has_annotation('object', labels.WAVES)})",
     )
 )
 """One condition, because the API server evaluates all conditions for every parameter and status update."""
@@ -168,13 +172,12 @@ _SOAK: Final = {
         "[[variables.healthySince + variables.soak, variables.changedAt + variables.longestSoak].min(), "
         "variables.healthySince + variables.finalPart].max()"
     ),
-    # CEL has no clock, but the API server has just recorded the time of this request.
-    "now": _applied_at("object"),
+    "now": NOW,
 }
 
 _RESPONSE: Final = {
     # Add-ons, and Applications that NovaCron 3.5 generated, request no refresh.
-    # A rollout cannot refresh the regions of another environment.
+    # A rollout cannot refresh another environment, whose record waits for the response instead.
     "needsResponse": (
         f"variables.needsSoak && {_has_annotation('object', labels.REFRESH)} "
         "&& !variables.isEarlierEnvironment"
@@ -227,10 +230,12 @@ def shard_label(environment: str, layer_or_chart: str) -> dict[str, str]:
 def region_order_policy(namespace: str) -> list[Manifest]:
     first_obstacle = "".join(f"{condition} ? {reason} : " for condition, reason in _OBSTACLES.items()) + "''"
     message = "'waiting for ' + string(params.metadata.name) + ', which ' + variables.obstacle"
+    writes = match_writes(API_VERSION, "applications")
+    writes["resourceRules"] += match_writes(records.API_VERSION, records.PLURAL)["resourceRules"]
     policy, binding = validating_policy(
         f"{names.PRODUCT}-region-order-{namespace}",
         component=COMPONENT,
-        requests=match_writes(API_VERSION, "applications"),
+        requests=writes,
         conditions={"promotes": _PROMOTES},
         variables={**_ORDER, **_STATE, **_SOAK, **_RESPONSE, "obstacle": first_obstacle},
         validations=[
@@ -242,7 +247,7 @@ def region_order_policy(namespace: str) -> list[Manifest]:
         ],
         namespaces=(namespace,),
     )
-    policy["spec"]["paramKind"] = dict(PARAMETERS)
+    policy["spec"]["paramKind"] = dict(_PARAMETERS)
     return [policy, *shard_bindings(binding)]
 
 

@@ -80,6 +80,8 @@ def _content_settings(application: ArgoApplication) -> dict[str, Any]:
     patch: dict[str, Any] = {"spec": {"syncPolicy": policy}}
     if ignored := value_at(application.manifest, "spec", "ignoreDifferences"):
         patch["spec"]["ignoreDifferences"] = ignored
+    if excluded := value_at(application.manifest, "spec", "source", "directory", "exclude"):
+        patch["spec"]["source"] = {"directory": {"exclude": excluded}}
     if value_at(application.manifest, "metadata", "annotations", labels.HAS_HOOKS):
         patch["metadata"] = {"annotations": {labels.HAS_HOOKS: "true"}}
     return patch

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, mappings, text
+from charts_py.contract.argocd import records
 from charts_py.contract.argocd.application import IN_CLUSTER_SERVER
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.resources.objects import manifest
@@ -198,10 +199,22 @@ def fleet_project(layer: str, argocd: ArgoCd, kinds: Iterable[str]) -> Manifest:
     return _control_plane_project(names.fleet_project(layer), argocd, description, kinds)
 
 
-def rollout_project(layer: str, argocd: ArgoCd) -> Manifest:
+def rollout_project(layer: str, argocd: ArgoCd, *, has_records: bool) -> Manifest:
     """Return the AppProject of a rollout, which creates the regions' Applications in Argo CD's namespace."""
     description = f"Region-by-region rollout of NovaCron's {layer} layer"
-    return _control_plane_project(names.rollout_project(layer), argocd, description, ["Application"])
+    project = _control_plane_project(names.rollout_project(layer), argocd, description, ["Application"])
+    if has_records:
+        project["spec"]["namespaceResourceWhitelist"].append({"group": names.API_GROUP, "kind": records.KIND})
+    return project
+
+
+def project_file(directory: str, argocd: ArgoCd, project: Manifest) -> dict[str, list[Manifest]]:
+    """Return the file for an AppProject, or no file if `argocd.project` names an existing project."""
+    if argocd.project is not None:
+        return {}
+    # An environment name cannot contain `_`, so this name never collides with an environment's file.
+    name = f"AppProject.argoproj.io_{argocd.namespace}_{project['metadata']['name']}.yaml"
+    return {f"{directory}/{name}": [project]}
 
 
 def _control_plane_project(name: str, argocd: ArgoCd, description: str, kinds: Iterable[str]) -> Manifest:

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import mapping, text
-from charts_py.contract.argocd import releases
+from charts_py.contract.argocd import records, releases
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.argocd.projects import git_source
 
@@ -132,8 +132,10 @@ def to_jsonnet(applications: Sequence[Manifest]) -> str:
 
     common = _common(applications)
     differences = [_without(application, common) for application in applications]
+    is_record = text(common, "kind") == records.KIND
+    subject = "The record of the rollout" if is_record else "One Application per region, in rollout order"
     return (
-        "// One Application per region, in rollout order.\n"
+        f"// {subject}.\n"
         f"local common = {_json(common)};\n"
         f"local regions = {_json(differences)};\n"
         f"{definitions}"

@@ -237,7 +237,9 @@ def _not_started(namespace: str, environment: Sequence[str], within_seconds: int
     synced = _applications('sync_status="Synced"', *rollouts)
     finished_at = last_time(f"{synced} or {_synced_within(600, *rollouts)}")
     advanced_at = last_time(_synced_within(600, *regions))
-    started = f"({advanced_at} unless {advanced_at} <= {finished_at})"
+    # One region cannot leave another behind, so its sync during a wait is a self-heal.
+    has_later_regions = f"count by (layer) ({_with_layer(_applications(*regions))}) > 1"
+    started = f"(({advanced_at} unless {advanced_at} <= {finished_at}) and {has_later_regions})"
     waiting = _with_layer(_unfinished_parents(namespace, *rollouts))
     return f"group by (name) ({waiting} unless on (layer) {started})"
 

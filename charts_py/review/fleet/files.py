@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import text
+from charts_py.contract.argocd import gate_file
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.deletion_protection import with_annotation
 from charts_py.contract.finding import Finding
@@ -51,7 +52,7 @@ from charts_py.review.unified_diff import Line, text_diff
 
 _Contexts = Callable[[Sequence[str]], ValidationContext | None]
 
-_BOOKKEEPING_FILES: Final = (INDEX_NAME, FORGOTTEN_FILE, GRANTS_FILE)
+_BOOKKEEPING_FILES: Final = (INDEX_NAME, FORGOTTEN_FILE, GRANTS_FILE, gate_file.NAME)
 
 _COPY_DROPPED: Final = Finding(
     RiskRule.RECORD_DROPPED,

@@ -1,4 +1,4 @@
-"""Warn about edits of a fleet file that free waiting releases, or that the hub may not enforce yet."""
+"""Report edits of a fleet file that free waiting releases."""
 
 from __future__ import annotations
 
@@ -31,48 +31,28 @@ def weakened_rollout_risks(
     """
     if text(old, "argocd", "mode") != "hub" or not new:
         return
-    edits = list(_removed_gates(old, new))
-    if text(new, "argocd", "mode") == "hub":
-        edits += _weakening_edits(old, new, is_awaited=is_awaited)
-    for edit in edits:
+    for edit in _removed_gates(old, new):
         consequence = (
-            f"{edit}, which affects every team in {environment}: any release that is waiting can reach more "
-            "regions, even a bad one"
+            f"{edit}, which affects every team in {environment}: this commit and any release that is waiting "
+            "roll out without that gate, even a bad one"
         )
-        yield Finding(RiskRule.ROLLOUT_WEAKENED, consequence, _FIX)
+        yield Finding(RiskRule.GATE_REMOVED, consequence, _FIX)
 
     if layers := _layers_that_lose_approval(_settings(old), _settings(new)):
         consequence = (
             f"{environment} no longer needs an approval for {', '.join(layers)}: this commit and any release "
             "that is waiting roll out without one"
         )
-        yield Finding(RiskRule.ROLLOUT_WEAKENED, consequence, _FIX)
+        yield Finding(RiskRule.GATE_REMOVED, consequence, _FIX)
 
-
-def unenforced_gate_risks(
-    environment: str, old: Mapping[str, Any], new: Mapping[str, Any]
-) -> Iterator[Finding]:
-    """Warn when an environment first uses a key that the policies of earlier releases ignore.
-
-    The repository does not record which policies the hub has, and the upgrade can be an earlier pull request.
-    """
-    if (keys := _gate_keys(new)) and not _gate_keys(old):
-        yield Finding(
-            RiskRule.CONNECT_NEEDED,
-            f"{environment} starts to use {' and '.join(keys)}, but nothing waits if the hub's admission "
-            "policies are older than NovaCron 4.0",
-            "run novacron connect before you rely on it; novacron status reports outdated policies",
+    if text(new, "argocd", "mode") != "hub":
+        return
+    for edit in _weakening_edits(old, new, is_awaited=is_awaited):
+        consequence = (
+            f"{edit}, which affects every team in {environment}: any release that is waiting can reach more "
+            "regions, even a bad one"
         )
-
-
-def _gate_keys(file: Mapping[str, Any]) -> list[str]:
-    argocd = _settings(file)
-    is_used = {
-        "argocd.after": argocd.after is not None,
-        "argocd.approval": argocd.has_approvals,
-        "argocd.freezes": bool(freezes.of_fleet_file(file)),
-    }
-    return [key for key in is_used if is_used[key]]
+        yield Finding(RiskRule.ROLLOUT_WEAKENED, consequence, _FIX)
 
 
 def _removed_gates(old_file: Mapping[str, Any], new_file: Mapping[str, Any]) -> Iterator[str]:

@@ -1,6 +1,6 @@
 import pytest
 
-from charts_py.review.fleet.rollout_settings import unenforced_gate_risks, weakened_rollout_risks
+from charts_py.review.fleet.rollout_settings import weakened_rollout_risks
 
 
 def fleet(regions="abcd", **argocd):
@@ -25,9 +25,11 @@ def fleet(regions="abcd", **argocd):
         (fleet(layers={"app/shop": {"approval": True}}), fleet(), "for app/shop:"),
     ],
 )
-def test_edit_that_frees_waiting_releases_has_one_warning(old, new, expected):
+def test_edit_that_frees_waiting_releases_has_one_risk(old, new, expected):
     (risk,) = weakened_rollout_risks("lab", old, new)
     assert expected in risk.problem
+    removes_gate = any(key in str(old) for key in ("after", "approval"))
+    assert risk.rule == ("gate-removed" if removes_gate else "rollout-weakened")
 
 
 @pytest.mark.parametrize(
@@ -57,17 +59,3 @@ def test_other_edits_have_no_warning(old, new):
 @pytest.mark.parametrize("new", [fleet("a", soak="1m"), fleet("a", soak="10m", lostRegions=["a"])])
 def test_single_region_can_free_the_releases_of_the_next_environment(new):
     assert len(list(weakened_rollout_risks("lab", fleet("a", soak="10m"), new, is_awaited=True))) == 1
-
-
-WEEKEND = {"name": "weekend", "start": "Fri 16:00", "end": "Mon 08:00", "timeZone": "UTC"}
-
-
-@pytest.mark.parametrize(
-    "gate",
-    [{"after": "dev"}, {"approval": True}, {"layers": {"core": {"approval": True}}}, {"freezes": [WEEKEND]}],
-)
-def test_only_the_first_gate_of_an_environment_asks_for_connect(gate):
-    (risk,) = unenforced_gate_risks("lab", fleet(), fleet(**gate))
-    assert "novacron connect" in risk.fix
-    assert not list(unenforced_gate_risks("lab", fleet(after="staging"), fleet(**gate)))
-    assert not list(unenforced_gate_risks("lab", fleet(**gate), fleet()))

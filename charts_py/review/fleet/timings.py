@@ -24,9 +24,8 @@ class _ChangedLayer(NamedTuple):
     """The Application of a region that changes."""
     rollout: Sequence[Manifest] = ()
     """The Applications of all regions. Only those of the first wave name what the layer waits for."""
-    is_new: bool = False
-    follows_branch: bool = False
-    """Whether the region's Application is not pinned yet, so that it syncs this commit on its own."""
+    starts_waiting: bool = False
+    """Whether the layer is new, or has not waited for the same environment before."""
 
 
 def find_timings(
@@ -53,11 +52,11 @@ def _changed_layers(verdicts: Iterable[Verdict], destinations: Destinations) -> 
     }
     for (_, name), directories in group_by(manifests, _environment_and_layer).items():
         rollout = [manifests[directory] for directory in directories]
-        is_new = not any(directory in before.applications for directory in directories)
+        old = [before.applications[each].definition for each in directories if each in before.applications]
+        known = {_annotation(each.manifest, labels.AFTER_KNOWN) for each in old if each}
+        starts_waiting = _annotation(rollout[0], labels.AFTER_KNOWN) not in known
         for directory in changed.intersection(directories):
-            old = before.applications.get(directory)
-            follows_branch = old is not None and old.rollout_wave is None and not old.override
-            yield _ChangedLayer(name, manifests[directory], rollout, is_new, follows_branch)
+            yield _ChangedLayer(name, manifests[directory], rollout, starts_waiting)
 
 
 def _environment_and_layer(directory: str) -> tuple[str, str]:
@@ -86,15 +85,14 @@ def _timing(layer: _ChangedLayer, fleet_file: Callable[[str], Mapping[str, Any]]
 
     approvals = {_annotation(each, labels.APPROVAL) for each in layer.rollout}
     periods = freezes.of_application(layer.application)
-    gated = replace(
+    return replace(
         timing,
         after=next(filter(None, (_label(each, labels.AFTER) for each in layer.rollout)), None),
         needs_approval=releases.EVERY_RELEASE in approvals
-        or (layer.is_new and releases.FIRST_RELEASE in approvals),
+        or (layer.starts_waiting and releases.FIRST_RELEASE in approvals),
         frozen=freezes.frozen_at(periods, now),
         freezes=tuple(each for each in periods if not freezes.is_over(each, now)),
     )
-    return replace(timing, precedes_gates=True) if layer.follows_branch and gated != timing else gated
 
 
 def _label(application: Manifest | None, key: str) -> str:

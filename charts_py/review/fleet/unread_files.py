@@ -6,8 +6,8 @@ import json
 from collections.abc import Iterable, Iterator
 from typing import Final
 
+from charts_py.contract.argocd import gate_file, releases
 from charts_py.contract.argocd import objects as argo
-from charts_py.contract.argocd import releases
 from charts_py.contract.repository import ARGOCD, is_moved_copy
 from charts_py.generated_files.argocd_files import argocd_objects, is_rollout_file
 from charts_py.generated_files.destinations import Destinations
@@ -39,6 +39,8 @@ def _is_known_program(file: ChangedFile) -> bool:
     program = ((file.old if file.new is None else file.new) or b"").decode(errors="replace")
     if is_moved_copy(file.path):
         return argo.is_skipped(parse_json(_without_comments(program)))
+    if file.path.endswith(f"/{gate_file.NAME}"):
+        return _without_comments(program) == _without_comments(gate_file.PROGRAM)
     if file.path.startswith(f"{ARGOCD}/") and file.path.endswith(f"/{releases.FILE}"):
         return _is_release_program(program)
     if not is_rollout_file(file.path):

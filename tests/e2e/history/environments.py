@@ -43,6 +43,7 @@ from tests.e2e.history.syncing import shorten_backoff
 from tests.e2e.history.team_fleets import THREE
 from tests.e2e.history.watch import Recorder
 from tests.e2e.region_scenario import Suite
+from tests.e2e.rollout_records import publish_record_schema
 from tests.fakes.ordered_fleet import OrderedFleet
 from tests.fakes.team_fleet import deployment, namespace
 from tests.harness import argo
@@ -86,6 +87,7 @@ def _start(suite: Suite, stack: ExitStack) -> _Run:
         run.clusters.hub.kubectl(
             "apply", "--server-side", "--field-manager=novacron", "-f", run.fleet.root / path
         )
+    publish_record_schema(run.clusters.hub.kubectl)
     run.finish_rollouts()
     return run
 

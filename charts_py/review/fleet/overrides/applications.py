@@ -13,6 +13,7 @@ from typing import Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping
+from charts_py.contract.argocd import records
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.repository import ARGOCD
 from charts_py.fleet.merge import deep_merge
@@ -44,11 +45,13 @@ def without_mechanism(verdicts: Iterable[Verdict], transitions: Iterable[Transit
     """Yield the verdicts, so that an override appears only as the `targetRevision` of its Application."""
     by_application = {}
     sets_with_edited_override = set()
+    records_with_edited_override = set()
     for transition in transitions:
         environment, region, layer = transition.place
         by_application[names.region_application(environment, region, layer)] = transition
         if transition.edits_override:
             sets_with_edited_override.add(names.application_set(environment, layer))
+            records_with_edited_override.add(names.rollout_application(environment, layer))
 
     for verdict in verdicts:
         name = verdict.object.name
@@ -57,6 +60,9 @@ def without_mechanism(verdicts: Iterable[Verdict], transitions: Iterable[Transit
         elif _writes_to_argocd(verdict, "ApplicationSet") and name in sets_with_edited_override:
             # The Applications that its generators produce have their own verdicts.
             if verdict.risks or not _changes_only_generators(verdict):
+                yield verdict
+        elif _writes_to_argocd(verdict, records.KIND) and name in records_with_edited_override:
+            if verdict.risks or verdict.old is None:
                 yield verdict
         else:
             yield verdict
@@ -99,5 +105,9 @@ def _without_annotations(application: Manifest, keys: frozenset[str]) -> Manifes
 def _without_release(application: Manifest) -> Manifest:
     """An overridden Application has no release, and waits for no other environment."""
     return deep_merge(
-        application, {"metadata": {"labels": {labels.AFTER: None}}, "spec": {"source": {"name": None}}}
+        application,
+        {
+            "metadata": {"labels": {labels.AFTER: None}},
+            "spec": {"source": {"name": None, "directory": {"exclude": None}}},
+        },
     )
