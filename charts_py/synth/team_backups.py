@@ -10,7 +10,12 @@ from typing import Any
 from charts_py.causes.attribution import PlacedObject
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, text
-from charts_py.contract.backup_coverage.declared import Exclusion, declared_claims, excluded_ephemeral_volumes
+from charts_py.contract.backup_coverage.declared import (
+    Exclusion,
+    declared_claims,
+    excluded_ephemeral_volumes,
+    volume_owners,
+)
 from charts_py.contract.grouping import group_by
 from charts_py.contract.labels import NO_BACKUP
 from charts_py.contract.manifest import Manifest, ObjectId
@@ -25,7 +30,9 @@ def with_team_backups(region: Region, objects: Sequence[PlacedObject]) -> list[P
         return list(objects)
 
     namespaces = team_namespaces.with_volumes(region, manifests)
-    unwanted = [each for each in declared_claims(manifests) if each.exclusion is Exclusion.BY_PODS]
+    owners = [manifest for _, manifest in volume_owners(manifests)]
+    patterns = exclusions.excluded_patterns(owners)
+    unwanted = [each for each in declared_claims(owners) if each.exclusion is Exclusion.BY_PODS]
     by_owner = group_by((each for each in unwanted if each.manifest is not None), lambda each: each.owner)
 
     result = []
@@ -34,7 +41,7 @@ def with_team_backups(region: Region, objects: Sequence[PlacedObject]) -> list[P
         if team_namespaces.is_generated_schedule(placed.manifest):
             placed = placed.converted(partial(team_namespaces.including, namespaces))
         elif exclusions.is_policy(placed.manifest):
-            placed = placed.converted(partial(exclusions.refusing, exclusions.excluded_patterns(manifests)))
+            placed = placed.converted(partial(exclusions.refusing, patterns))
         elif identity.name == names.SIDECAR_POLICY:
             placed = placed.converted(partial(extend_injection_policy, namespaces))
         if identity in by_owner or excluded_ephemeral_volumes(identity, placed.manifest):

@@ -257,7 +257,7 @@ class Validator:
 
 def _unchecked_values(schema: object, value: object, path: tuple[str | int, ...]) -> Iterator[Finding]:
     """Walk the schema of a CRD, which has no references."""
-    if not isinstance(schema, dict):
+    if not schema or not isinstance(schema, dict):
         return
 
     if isinstance(value, str) and _DROPPED_PATTERN in schema:
