@@ -30,6 +30,11 @@ class EnvironmentOrder:
     def __init__(self, environments: Sequence[Environment], layers: Iterable[RegionLayer]) -> None:
         self._environments = {environment.name: environment for environment in environments}
         self._layers = group_by(layers, lambda layer: (layer.region.environment, layer.name))
+        self._parts_with_records = {
+            layer.partition("/")[0]
+            for environment, layer in self._layers
+            if self.has_releases(environment, layer)
+        }
 
     def has_releases(self, environment: str, layer: str) -> bool:
         """Return whether a layer needs the IDs of its releases, and therefore a rollout."""
@@ -37,10 +42,7 @@ class EnvironmentOrder:
 
     def has_records(self, part: str) -> bool:
         """Return whether a rollout of this layer, or of one of its charts, writes a record."""
-        return any(
-            layer.partition("/")[0] == part and self.has_releases(environment, layer)
-            for environment, layer in self._layers
-        )
+        return part in self._parts_with_records
 
     def has_gate_file(self, layer: RegionLayer) -> bool:
         """Return whether a gated layer's Application may still follow the branch."""
