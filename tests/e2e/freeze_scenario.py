@@ -127,7 +127,10 @@ def _start(suite: Suite, report: Report, stack: ExitStack) -> _Lab:
     fleet = TeamFleet.create(git.work, url=git.url)
     (fleet.root / "fleet/lab.yaml").unlink()
     regions = [region for each in _REGIONS.values() for region in each]
-    planes = {region: suite.start_cluster(f"freezes-{region}", controllers=False) for region in regions}
+    # Argo CD prunes in the foreground, so the hub needs the garbage collector.
+    planes = {
+        each: suite.start_cluster(f"freezes-{each}", controllers=each == regions[0]) for each in regions
+    }
     hub = planes[regions[0]].kubectl
     crds = suite.load_crds({"argoproj.io"}).in_groups({"argoproj.io"})
     lab = _Lab(

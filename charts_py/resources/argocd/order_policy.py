@@ -3,8 +3,8 @@
 A rollout promotes a commit by changing the source of a region's Application (`object`). The API server
 evaluates the policy once for each Application that it could be waiting for (`params`). A denial fails the
 rollout's sync, which Argo CD retries. The regions of the earlier environment count as one more wave, and
-are compared by release instead of by commit. A rollout's record
-is admitted like a region after the last wave. See `docs/development/rollout-mechanism.md`.
+are compared by release instead of by commit. A rollout's record is admitted like a region after the last
+wave. See `docs/development/rollout-mechanism.md`.
 """
 
 from __future__ import annotations
