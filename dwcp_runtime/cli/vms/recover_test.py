@@ -1,4 +1,3 @@
-import random
 import shutil
 from dataclasses import replace
 
@@ -18,10 +17,11 @@ async def test_failover_killed_at_any_point_resumes_and_starts_each_vm_once_in_o
     names = ["db-1", "a", "web"]
     for name in names:
         host.add_point(name)
-    rng, killed = random.Random(3), 0
+    killed = 0
     while True:
         (host.libvirt / "calls").write_bytes(b"")
-        (host.libvirt / "last").write_text(str(rng.randint(1, 12) + 8 * killed))
+        # The VMs start concurrently, so only small steps guarantee several kills before the end.
+        (host.libvirt / "last").write_text(str(2 + 3 * killed))
         code, result = await host.recover_in_subprocess()
         if code != -9:
             break
