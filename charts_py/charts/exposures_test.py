@@ -255,6 +255,20 @@ def test_patched_route_of_the_whole_host_cannot_take_another_teams_path(conditio
     assert findings(app, "host-taken") == [("host-taken", "VirtualService", "shop")] * is_refused
 
 
+def changed_server(name, host, port, protocol, *, selector=None, **fields):
+    result = gateway(name, host, port, protocol)
+    result["spec"]["servers"][0].update(fields)
+    result["spec"]["selector"] = selector or result["spec"]["selector"]
+    return result
+
+
+def passthrough(server_name):
+    """Return a Gateway for a host of its own, and a route that also lists a wildcard."""
+    route = virtual_service("blog/own", "*.example.com", "own")
+    route["spec"]["tls"] = [{"match": [{"sniHosts": [server_name]}]}]
+    return [changed_server("blog/own", "blog.example.com", 443, "TLS", tls={"mode": "PASSTHROUGH"}), route]
+
+
 @pytest.mark.parametrize(
     ("objects", "refused"),
     [
@@ -262,6 +276,19 @@ def test_patched_route_of_the_whole_host_cannot_take_another_teams_path(conditio
         ([gateway("blog/own", f"blog/{HOST.upper()}", 443, "HTTPS", pods="own")], "Gateway"),
         ([gateway("blog/own", API_HOST)], "Gateway"),
         ([gateway("blog/own", "*", 443, "TCP")], "Gateway"),
+        ([gateway("blog/own", "*", 443, "TCP", pods="own")], None),
+        ([changed_server("blog/own", "*", 443, "TCP", selector={"app": "istio-ingressgateway"})], "Gateway"),
+        ([changed_server("blog/own", "*", 80, "HTTP", bind="10.0.0.1")], "Gateway"),
+        (passthrough(HOST), "VirtualService"),
+        (passthrough("blog.example.com"), None),
+        (
+            [gateway("blog/a", "./blog.org", 443, "HTTPS"), gateway("blog/b", "blog.org", 443, "HTTPS")],
+            "Gateway",
+        ),
+        (
+            [gateway("blog/a", "./blog.org", 443, "HTTPS"), gateway("blog/b", "blog/blog.org", 443, "HTTPS")],
+            None,
+        ),
         ([virtual_service("blog/own", HOST, f"istio-system/{host_name(HOST)}")], "VirtualService"),
         ([virtual_service("istio-system/own", "*", host_name(HOST))], "VirtualService"),
         (

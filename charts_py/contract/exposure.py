@@ -9,10 +9,11 @@ from __future__ import annotations
 
 import hashlib
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from charts_py.contract import names
+from charts_py.contract import labels, names
 from charts_py.contract.accessors import mappings, text, texts, walk
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.schema.patterns import DNS_LABEL
@@ -20,6 +21,8 @@ from charts_py.contract.schema.setting import matches
 
 ISTIO_GROUP: Final = "networking.istio.io"
 WHOLE_HOST: Final = "/"
+SHARED_PORTS: Final = {80: ("HTTP", "HTTP2", "GRPC", "GRPC-WEB"), 443: ("HTTPS", "TLS")}
+"""The protocols that Istio can merge with NovaCron's servers. Another one, or a `bind`, takes the port."""
 
 _PATH: Final = re.compile(r"/|(/(?!\.\.?(/|$))[A-Za-z0-9._~-]+)+")
 _MAX_HOST_LENGTH: Final = 253
@@ -92,6 +95,17 @@ def _suffix(host: str, identity: str) -> str:
     """Return the end of a name. Istio accepts only a DNS label as a Gateway's name in a VirtualService."""
     digest = hashlib.sha256(identity.encode()).hexdigest()[:_DIGEST_LENGTH]
     return f"{host.replace('.', '-')[:_READABLE_LENGTH]}-{digest}"
+
+
+def gateway_pod_labels(gateway: str) -> dict[str, str]:
+    """Return the default labels that identify the pods of the gateway with this `istio` label."""
+    name = f"istio-{gateway}"
+    return {labels.APP: name, "app.kubernetes.io/name": name, "istio": gateway}
+
+
+def may_select(selector: Mapping[str, str], pod_labels: Mapping[str, str]) -> bool:
+    """Return whether no known label rules out a match. The pods also have labels that are not known."""
+    return all(selector.get(key, value) == value for key, value in pod_labels.items())
 
 
 def host_name(host: str) -> str:

@@ -70,10 +70,13 @@ def run(platform: Platform, report: Report) -> None:
     for result, check in (
         ("synth refuses another team's claim to the host or the entry", partial(check_synth, platform.fleet)),
         (
-            "the cluster refuses another team's Gateway for the host",
+            "the cluster refuses another team's Gateway and route for the host",
             partial(_check_foreign_gateway, platform),
         ),
-        ("Istio ignores another team's route for the host", partial(_check_foreign_route, platform)),
+        (
+            "Istio ignores another team's wildcard route on the host's Gateway",
+            partial(_check_foreign_route, platform),
+        ),
         ("the cluster and Vault deny the entry to another team", partial(_check_foreign_reads, platform)),
     ):
         report.step(f"{NAME}: {result}", check, needs=deployed)
@@ -144,15 +147,17 @@ def _write_image(directory: Path) -> Path:
 
 
 def _check_foreign_gateway(platform: Platform) -> None:
-    error = platform.kubectl.error_output(
-        "create", "--dry-run=server", "-f", "-", stdin=as_list([_gateway()])
-    )
-    check_contains(host_policy.MESSAGE, error)
+    for manifest in (_gateway(), _gateway(suite_fleet.API_HOST), route(TEAM_NAMESPACE)):
+        check_contains(host_policy.HOST_MESSAGE, _refusal(platform, manifest))
+
+
+def _refusal(platform: Platform, manifest: Object) -> str:
+    return platform.kubectl.error_output("create", "--dry-run=server", "-f", "-", stdin=as_list([manifest]))
 
 
 def _check_foreign_route(platform: Platform) -> None:
-    """Apply a route without Git. The same route beside the gateway shows when Istio has seen both."""
-    with _applied(platform, route(TEAM_NAMESPACE), route(names.ISTIO_NAMESPACE)):
+    """Apply a route without Git. A route beside the gateway shows when Istio has seen both."""
+    with _applied(platform, route(TEAM_NAMESPACE, "*.example.com"), route(names.ISTIO_NAMESPACE)):
         _wait_for_status(platform, "PUT", f"/{names.ISTIO_NAMESPACE}", HTTPStatus.GONE)
         answers = {_status(platform, "PUT", f"/{TEAM_NAMESPACE}") for _ in range(30)}
         check_equal("the answers on the other team's path", {HTTPStatus.UNAUTHORIZED}, answers)
@@ -161,12 +166,12 @@ def _check_foreign_route(platform: Platform) -> None:
 def _check_foreign_reads(platform: Platform) -> None:
     kubectl = platform.kubectl
     for manifest in (foreign_external_secret(), vault_store()):
-        error = kubectl.error_output("create", "--dry-run=server", "-f", "-", stdin=as_list([manifest]))
-        check_contains(f"ValidatingAdmissionPolicy '{names.SECRET_STORE_POLICY}'", error)
+        check_contains(f"Policy '{names.SECRET_STORE_POLICY}'", _refusal(platform, manifest))
 
     with _applied(platform, vault_store(serviceAccountRef={"name": "web"})):
         # Vault's reason is not in the first line of the message, which is all that a table shows.
-        of_store = ("-n", TEAM_NAMESPACE, "--field-selector=involvedObject.name=own")
+        uid = kubectl.get("secretstore", "own", "-n", TEAM_NAMESPACE)["metadata"]["uid"]
+        of_store = ("-n", TEAM_NAMESPACE, f"--field-selector=involvedObject.uid={uid}")
         events = partial(kubectl, "get", "events", *of_store, "-o", "jsonpath={.items[*].message}")
         wait_for("Vault refuses the other team's login", lambda: "not authorized" in events(), events)
 
@@ -176,22 +181,22 @@ def _check_foreign_reads(platform: Platform) -> None:
     check_contains("Forbidden", read_copy(f"--as=system:serviceaccount:{TEAM_NAMESPACE}:secrets-api"))
 
 
-def route(namespace: str) -> Object:
+def route(namespace: str, host: str = HOST) -> Object:
     """Return a route that answers `/NAMESPACE` of the service's host itself."""
     rule = {
         "match": [{"uri": {"exact": f"/{namespace}"}}],
         "directResponse": {"status": HTTPStatus.GONE.value},
     }
-    spec = {"hosts": [HOST], "gateways": [f"{names.ISTIO_NAMESPACE}/{host_name(HOST)}"], "http": [rule]}
+    spec = {"hosts": [host], "gateways": [f"{names.ISTIO_NAMESPACE}/{host_name(HOST)}"], "http": [rule]}
     return _object("networking.istio.io/v1", "VirtualService", spec, namespace)
 
 
-def _gateway() -> Object:
+def _gateway(host: str = HOST) -> Object:
     port, tls = (
         {"number": 443, "name": "https", "protocol": "HTTPS"},
         {"mode": "SIMPLE", "credentialName": "own"},
     )
-    spec = {"selector": {"istio": "ingressgateway"}, "servers": [{"port": port, "hosts": [HOST], "tls": tls}]}
+    spec = {"selector": {"istio": "ingressgateway"}, "servers": [{"port": port, "hosts": [host], "tls": tls}]}
     return _object("networking.istio.io/v1", "Gateway", spec)
 
 

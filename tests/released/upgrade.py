@@ -46,8 +46,8 @@ FOR_DATABASE_VOLUMES = ("StorageClass.storage.k8s.io novacron-postgresql",)
 FOR_SECRET_STORE = ("novacron-secret-store",)
 """The name of the admission policy that 4.0 adds to a region with `secrets`."""
 
-FOR_PUBLIC_HOSTS = ("novacron-public-hosts",)
-"""The name of the admission policy that 4.0 adds to a region with a mesh and `dns.issuer`."""
+FOR_PUBLIC_HOSTS = ("novacron-public-hosts", "novacron-public-hosts-api")
+"""The admission policy and bindings that 4.0 adds to a region with a mesh and `dns.issuer` or `api.host`."""
 
 FOR_SIDECARS = ("novacron-api-internal", "novacron-consensus-internal")
 """The names of the VirtualServices that 3.7 adds to a region with a mesh."""

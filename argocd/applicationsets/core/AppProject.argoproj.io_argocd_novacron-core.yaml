@@ -174,6 +174,9 @@ spec:
     name: novacron-public-hosts
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
+    name: novacron-public-hosts-api
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicyBinding
     name: novacron-secret-store
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from charts_py.contract import labels, names
+from charts_py.contract import names
 from charts_py.contract.accessors import mapping, string_map
-from charts_py.contract.exposure import ISTIO_GROUP
+from charts_py.contract.exposure import ISTIO_GROUP, gateway_pod_labels
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 
@@ -32,9 +32,7 @@ def chart_values(region: Region) -> Manifest:
 
 def gateway_labels(region: Region) -> dict[str, str]:
     """Return the labels that the Helm chart gives to the gateway's pods."""
-    name = gateway_name(region)
-    defaults = {labels.APP: name, "app.kubernetes.io/name": name, "istio": region.service_mesh.gateway}
-    return defaults | string_map(chart_values(region), "labels")
+    return gateway_pod_labels(region.service_mesh.gateway) | string_map(chart_values(region), "labels")
 
 
 def is_gateway(identity: ObjectId) -> bool:

@@ -64,6 +64,8 @@ local files = [
   importstr "../../../../generated/staging/us-east-1/core/mesh/PeerAuthentication.security.istio.io_novacron-system_novacron.yaml",
   importstr "../../../../generated/staging/us-east-1/core/mesh/PeerAuthentication.security.istio.io_novacron_novacron.yaml",
   importstr "../../../../generated/staging/us-east-1/core/mesh/Telemetry.telemetry.istio.io_novacron_novacron.yaml",
+  importstr "../../../../generated/staging/us-east-1/core/mesh/ValidatingAdmissionPolicy.admissionregistration.k8s.io_novacron-public-hosts.yaml",
+  importstr "../../../../generated/staging/us-east-1/core/mesh/ValidatingAdmissionPolicyBinding.admissionregistration.k8s.io_novacron-public-hosts-api.yaml",
   importstr "../../../../generated/staging/us-east-1/core/mesh/VirtualService.networking.istio.io_novacron_novacron-api-internal.yaml",
   importstr "../../../../generated/staging/us-east-1/core/mesh/VirtualService.networking.istio.io_novacron_novacron-api.yaml",
   importstr "../../../../generated/staging/us-east-1/core/mesh/VirtualService.networking.istio.io_novacron_novacron-consensus-internal.yaml",

@@ -8,7 +8,15 @@ from typing import Any, Final, NamedTuple
 
 from charts_py.contract import names
 from charts_py.contract.accessors import entries, mappings, number, string_map, text, texts
-from charts_py.contract.exposure import WHOLE_HOST, Exposure, exposed_host, exposure_of
+from charts_py.contract.exposure import (
+    SHARED_PORTS,
+    WHOLE_HOST,
+    Exposure,
+    exposed_host,
+    exposure_of,
+    gateway_pod_labels,
+    may_select,
+)
 from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
@@ -18,8 +26,7 @@ from charts_py.validation.checks.route_backends import ISTIO_GATEWAY, VIRTUAL_SE
 from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 
 _SHARE: Final = "use another host, or share the host by calling app.core.mesh.expose with a path of your own"
-_PROTOCOLS: Final = {80: ("HTTP", "HTTP2", "GRPC", "GRPC-WEB"), 443: ("HTTPS", "TLS")}
-"""The protocols that Istio can merge with NovaCron's servers. Otherwise, the older Gateway gets the port."""
+_TLS_PORT: Final = 443
 
 
 class _Server(NamedTuple):
@@ -32,10 +39,17 @@ class _Server(NamedTuple):
     port: int | None
     protocol: str
     address: str
+    entry: str
+    """The host with its namespace, in the form in which Istio looks for duplicates."""
+    passes_tls_through: bool
 
     @property
     def has_tls(self) -> bool:
-        return self.protocol in _PROTOCOLS[443]
+        return self.protocol in SHARED_PORTS[_TLS_PORT]
+
+    def may_configure(self, owner: _Server) -> bool:
+        """Return whether this server can be on the pods of one of NovaCron's servers."""
+        return may_select(self.selector, gateway_pod_labels(owner.selector.get("istio", "")))
 
     def shares_pods_with(self, other: _Server) -> bool:
         own, others = self.selector.items(), other.selector.items()
@@ -46,9 +60,11 @@ def _servers(gateway: Manifest) -> Iterator[_Server]:
     identity, selector = ObjectId.of(gateway), string_map(gateway, "spec", "selector")
     for field, server in entries(gateway, "spec.servers[]"):
         port, protocol = number(server, "port", "number"), text(server, "port", "protocol").upper()
-        for entry in texts(server, "hosts"):
-            host = entry.rpartition("/")[2].lower()
-            yield _Server(identity, selector, field, host, port, protocol, text(server, "bind"))
+        address, passes_through = text(server, "bind"), text(server, "tls", "mode").endswith("PASSTHROUGH")
+        for written in texts(server, "hosts"):
+            host = written.rpartition("/")[2].lower()
+            entry = written.removeprefix("*/").replace("./", f"{identity.namespace}/")
+            yield _Server(identity, selector, field, host, port, protocol, address, entry, passes_through)
 
 
 def gateway_hosts(gateway: Manifest) -> set[str]:
@@ -66,7 +82,7 @@ def is_platform_gateway(gateway: Manifest) -> bool:
 def host_taken(view: ClusterView) -> Iterator[Finding]:
     """No other Gateway or VirtualService takes requests for the API's hosts or for a host of `expose`.
 
-    The paths that share a host do not overlap.
+    None takes or breaks their ports. The paths that share a host do not overlap.
     """
     platform: list[_Server] = []
     others: list[_Server] = []
@@ -81,6 +97,7 @@ def host_taken(view: ClusterView) -> Iterator[Finding]:
     findings = [
         *_capturing_gateways([*platform, *others], owners),
         *_capturing_routes(view, [*platform, *others], owners),
+        *_repeated_server_names(view, [*platform, *others], owners),
         *_competing_claims(view),
     ]
     yield from {(finding.object, finding.problem): finding for finding in findings}.values()
@@ -115,8 +132,13 @@ def _capturing_gateways(servers: list[_Server], owners: Mapping[str, _Server]) -
         if owner is not None and not _is_exempt(server.gateway, owner):
             yield violation(server.gateway, server.field, f"it serves {_described(owner)}", _advice(owner))
 
-        allowed = _PROTOCOLS.get(server.port or 0, (server.protocol,))
-        if server.protocol not in allowed and any(map(server.shares_pods_with, owners.values())):
+        allowed = SHARED_PORTS.get(server.port or 0)
+        if allowed is None or not any(map(server.may_configure, owners.values())):
+            continue
+        if server.address and server.gateway.namespace not in (names.ISTIO_NAMESPACE, names.NAMESPACE):
+            problem = f"its bind address would take port {server.port} from the gateway's other hosts"
+            yield violation(server.gateway, server.field, problem, "remove bind, or use another port")
+        if server.protocol not in allowed:
             problem = (
                 f"a {server.protocol} server would take port {server.port} from the gateway's other hosts"
             )
@@ -147,7 +169,52 @@ def _receives(server: _Server, owner: _Server) -> bool:
 
     Without TLS, the owner's redirect comes before any wildcard.
     """
-    return server.has_tls and host_matches(server.host, owner.host) and server.shares_pods_with(owner)
+    return server.has_tls and host_matches(server.host, owner.host) and server.may_configure(owner)
+
+
+class _ServerName(NamedTuple):
+    """A name by which Envoy chooses a filter chain. Istio drops a later one with the same `entry`."""
+
+    host: str
+    source: ObjectId
+    field: str
+    entry: tuple[str, str]
+
+
+def _repeated_server_names(
+    view: ClusterView, servers: list[_Server], owners: Mapping[str, _Server]
+) -> Iterator[Finding]:
+    """Envoy rejects the listener of all hosts if two of its filter chains have the same server name."""
+    shared = [
+        server
+        for server in servers
+        if server.port == _TLS_PORT and server.has_tls and any(map(server.may_configure, owners.values()))
+    ]
+    server_names = [
+        _ServerName(server.host, server.gateway, server.field, ("server", server.entry))
+        for server in shared
+        if not server.passes_tls_through
+    ]
+    passing = {server.gateway for server in shared if server.passes_tls_through}
+    for identity, route in view.of_kinds(VIRTUAL_SERVICE):
+        if not passing.isdisjoint(istio_gateways(identity, route).values()):
+            for field, condition in entries(route, "spec.tls[].match[]"):
+                hosts = texts(condition, "sniHosts")
+                server_names += [
+                    _ServerName(each.lower(), identity, field, ("route", each)) for each in hosts
+                ]
+
+    for same in group_by(server_names, lambda name: name.host).values():
+        for first, second in combinations(same, 2):
+            is_one_chain = (first.source, first.field) == (second.source, second.field)
+            # `_capturing_gateways` reports a Gateway for an owner's host.
+            is_reported = second.host in owners and second.source.kind == "Gateway"
+            if first.entry != second.entry and not is_one_chain and not is_reported:
+                problem = (
+                    f"{first.source} also serves {first.host} with TLS, so the gateway would reject port "
+                    f"{_TLS_PORT} for all of its hosts"
+                )
+                yield violation(second.source, second.field, problem, "use another host")
 
 
 def _competing_claims(view: ClusterView) -> Iterator[Finding]:
