@@ -6,12 +6,13 @@ fails while the entry lacks the role's key, and the operator leaves the Secret a
 Any other password is derived with a *salt*, which names the commit on top of which the role was added. A team
 that reuses a removed team's namespace therefore gets another password, even after `--forget-removed`.
 
-Each version passes the requirement or the salt on to the next one, for as long as it has the role.
+Each version passes the requirement or the salt on to the next one, for as long as it has the role. A region
+that is renamed, or whose environment is renamed, continues the files under its former name.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -21,9 +22,11 @@ from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
-from charts_py.contract.repository import APP, GENERATED
+from charts_py.contract.repository import APP
 from charts_py.inputs import git
 from charts_py.output.canonical import provenance_header, to_yaml
+from charts_py.resources.argocd.deployed import HUB
+from charts_py.resources.argocd.projects import Destination
 from charts_py.resources.credentials import postgresql
 from charts_py.resources.credentials.accounts import EXTERNAL_SECRET
 from charts_py.synth.generated_version import Version
@@ -38,13 +41,13 @@ _COMMIT_DIGITS: Final = 12
 def with_lasting_passwords(
     root: Path, regions: Sequence[Region], builds: Mapping[str, BuildResult], versions: Iterable[Version]
 ) -> dict[str, BuildResult]:
-    """Return the builds of one environment's regions that derive passwords, by `Region.path`."""
+    """Return the builds of one environment's regions that derive passwords. `builds` has the whole fleet."""
     derived = {region.path: dict(_derived_passwords(builds[region.path])) for region in regions}
     derived = {path: externals for path, externals in derived.items() if externals}
     if not derived:
         return {}
 
-    earlier = group_by(_earlier_passwords(regions, versions), ObjectId.of)
+    earlier = group_by(_earlier_passwords(regions, builds, versions), ObjectId.of)
     new_salt = _new_salt(root)
     result = {}
     for region, externals in derived.items():
@@ -62,11 +65,33 @@ def _derived_passwords(built: BuildResult) -> Iterator[tuple[str, Manifest]]:
             yield path, manifests[0]
 
 
-def _earlier_passwords(regions: Sequence[Region], versions: Iterable[Version]) -> Iterator[Manifest]:
-    directories = tuple(f"{GENERATED}/{each.path}/" for each in regions if postgresql.is_replicated(each))
+def _earlier_passwords(
+    regions: Sequence[Region], fleet: Collection[str], versions: Iterable[Version]
+) -> Iterator[Manifest]:
+    replicated = list(filter(postgresql.is_replicated, regions))
     for version in versions:
-        paths = [path for path in version.paths if _PASSWORD_FILE in path and path.startswith(directories)]
+        known = set(map(_region_of, version.paths))
+        added = [region for region in replicated if region.path not in known]
+        paths = []
+        for path in (each for each in version.paths if _PASSWORD_FILE in each):
+            owner = _region_of(path)
+            is_renamed = owner not in fleet and any(_has_cluster_of(each, path, version) for each in added)
+            if is_renamed or any(owner == region.path for region in replicated):
+                paths.append(path)
         yield from (stored.manifest for stored in version.generated_objects(paths))
+
+
+def _region_of(path: str) -> str:
+    """Return the `Region.path` of a file in `generated/`."""
+    return "/".join(path.split("/")[1:3])
+
+
+def _has_cluster_of(region: Region, path: str, version: Version) -> bool:
+    """Only a hub records a file's cluster. Otherwise, a rename keeps the name or moves it to `cluster`."""
+    application = version.deployed.application_of(path)
+    if application is not None and application.instance == HUB:
+        return application.destination == Destination.named(region.cluster)
+    return _region_of(path).partition("/")[2] in (region.name, region.cluster)
 
 
 def _continued(external: Manifest, earlier: Sequence[Manifest], new_salt: str) -> Manifest:

@@ -86,6 +86,24 @@ def test_password_lasts_as_long_as_its_team_and_a_later_team_gets_another(tmp_pa
 
 
 @pytest.mark.long(seconds=15)
+@pytest.mark.parametrize("argocd", [{}, {"argocd": {"mode": "none"}}], ids=["hub", "without Argo CD"])
+def test_password_survives_a_new_name_for_its_environment_and_all_of_its_regions(tmp_path, argocd):
+    fleet = with_standby(tmp_path, **argocd)
+    first = template(fleet)
+
+    with fleet.editing() as settings:
+        settings["environment"] = "live"
+        one, two = settings["regions"]
+        one.update(name="east", cluster="one")
+        two.update(name="west", cluster="two", postgresql={"replicaOf": "east"})
+    git(fleet.root, "mv", "fleet/lab.yaml", "fleet/live.yaml")
+    fleet.commit()
+
+    assert template(fleet) == first
+    novacron_output(fleet, "synth", "--check")
+
+
+@pytest.mark.long(seconds=15)
 def test_kept_account_keeps_its_password_and_an_old_branch_does_not_restore_a_revoked_one(
     tmp_path, monkeypatch
 ):
