@@ -71,7 +71,7 @@ class Postgresql(Connectable):
         """Give a workload its own database and role, a Secret with the credentials, and network access.
 
         A standby region omits the workload if it is a Job, and each init container that gets the database
-        and has no other effect, because a migration would fail there.
+        and has no other effect, because a migration would fail there. It suspends a CronJob.
 
         Args:
             workload: A workload, as for `allow_from`.

@@ -240,6 +240,18 @@ def test_standby_omits_a_job_that_others_depend_on_but_no_other_workload(region,
     assert not any(".job." in policy["metadata"]["name"] for policy in of_kind(chart, "NetworkPolicy"))
 
 
+@pytest.mark.parametrize(("source", "is_suspended"), [("eu-west-1", True), (None, False)])
+def test_only_a_standby_suspends_a_cron_job_and_only_if_it_has_the_database(region, source, is_suspended):
+    import cdk8s_plus_35 as kplus
+
+    app = RegionApp(replace(region, postgresql=replace(region.postgresql, replica_of=source)))
+    chart = cdk8s.Chart(app, "shop", namespace="shop")
+    options = {"schedule": cdk8s.Cron.daily(), "containers": [{"image": "example.com/web:1"}]}
+    app.core.postgresql.add_database(kplus.CronJob(chart, "cleanup", **options))
+    app.core.secrets.add_secret(kplus.CronJob(chart, "mail", **options), "mail")
+    assert [each["spec"]["suspend"] for each in of_kind(chart, "CronJob")] == [is_suspended, False]
+
+
 def test_calls_do_not_repeat_the_spread_terms_of_a_cdk8s_plus_workload(app, chart):
     import cdk8s_plus_35 as kplus
 

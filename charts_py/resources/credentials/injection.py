@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, Literal, NamedTuple
 
 from charts_py.contract.accessors import mapping, mappings, text, walk
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.resources.network.clients import template_path
 
 _VARIABLE_NAME: Final = re.compile(r"[-._a-zA-Z][-._a-zA-Z0-9]*")
@@ -39,7 +39,7 @@ class Injection:
     containers: Sequence[str] | None = None
     """None means all containers, including init containers."""
     is_read_only: bool = False
-    """Whether the Secret belongs to a database in which a migration would fail."""
+    """Whether the Secret belongs to a database in which a migration or a scheduled write would fail."""
     migrations: Sequence[str] = ()
     """The init containers that the user declares to be migrations, whatever else they can do."""
 
@@ -105,6 +105,10 @@ def patches(workload: Manifest, injections: Sequence[Injection]) -> list[Patch]:
         result += _mount_patches(owner, container, path, own)
         sources = [{"secretRef": {"name": each.secret}} for each in own if each.all_keys]
         result += _appended(container, path, "envFrom", sources)
+
+    # After a failed run, Argo CD reports a CronJob as Degraded, which holds the rollout.
+    if qualified_kind(identity) == "CronJob.batch" and any(each.is_read_only for each in injections):
+        result.append(Patch("add", "/spec/suspend", True))
 
     # Last, because a removal changes the paths of the following containers.
     return [*result, *_migration_removals(pod, pod_path, injections)]
