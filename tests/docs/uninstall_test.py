@@ -92,6 +92,29 @@ def test_removing_a_region_deletes_the_teams_objects_by_default(kubectl, root):
     assert not remaining(kubectl) & TEAM_OBJECTS
 
 
+@pytest.mark.parametrize(
+    "argocd", [{"mode": "hub"}, {"mode": "per-cluster"}, {"admissionPolicies": False}], ids=str
+)
+def test_uninstall_deletes_the_installed_files_of_any_mode_and_keeps_argocd_cm(tmp_path, argocd):
+    settings = yaml.safe_load(ONE_REGION)
+    settings["argocd"] |= argocd
+    (tmp_path / "fleet").mkdir()
+    (tmp_path / "fleet/production.yaml").write_text(yaml.safe_dump(settings))
+    Repository(root=tmp_path).synth()
+    (command,) = (
+        line for line in guides.command("uninstall", "delete appproject").splitlines() if "install/" in line
+    )
+
+    with Supervisor() as supervisor:
+        kubectl = start_control_plane(supervisor, start_etcd(supervisor), "lab", controllers=False).kubectl
+        kubectl("create", "namespace", "argocd")
+        kubectl.apply_files([tmp_path / "argocd/install"])
+        follow(kubectl, tmp_path, command)
+
+        left = kubectl("get", "-f", tmp_path / "argocd/install", "--ignore-not-found", "-o", "name")
+        assert left.split() == ["configmap/argocd-cm"]
+
+
 def test_deleting_a_regions_add_ons_selects_all_of_them_and_no_others():
     stubs = 'argocd() { echo "$4"; }; kubectl() { :; }; novacron() { :; }'
     command = guides.command("manage-regions", "argocd app delete")
