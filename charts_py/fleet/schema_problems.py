@@ -40,7 +40,7 @@ def find_schema_problems(
     value = root.value if other_schema else _without_unset(root.value, schema)
     problems: dict[tuple[KeyPath, Cause], Finding] = {}
     for violation in iter_violations(schema, value):
-        for problem in _violation_problems(violation, root, source):
+        for problem in _violation_problems(violation, root, source, schema):
             problems.setdefault((problem.keys, problem.location), problem)
     return tuple(problems.values())
 
@@ -83,7 +83,9 @@ def describe_node(node: Node) -> str:
     return f"{'' if isinstance(node.value, bool) else 'the number '}{node.raw or node.value}"
 
 
-def _violation_problems(violation: Violation, root: Node, source: SourceFile) -> Iterator[Finding]:
+def _violation_problems(
+    violation: Violation, root: Node, source: SourceFile, root_schema: dict[str, Any]
+) -> Iterator[Finding]:
     path, schema = violation.path, violation.schema
     entry = root.find(path)
     node = root if entry is None else entry.node
@@ -115,7 +117,7 @@ def _violation_problems(violation: Violation, root: Node, source: SourceFile) ->
                         mark, (*path, key), f"required key is missing: {description}".rstrip(": ")
                     )
         case "type":
-            yield _wrong_type_problem(node, path, schema, source)
+            yield _wrong_type_problem(node, path, schema, source, is_required=_is_required(root_schema, path))
         case "enum":
             allowed = tuple(str(choice) for choice in schema["enum"])
             suggestion = closest_match(str(node.value), allowed)
@@ -144,15 +146,23 @@ def _violation_problems(violation: Violation, root: Node, source: SourceFile) ->
             )
 
 
-def _wrong_type_problem(node: Node, path: KeyPath, schema: dict[str, Any], source: SourceFile) -> Finding:
+def _is_required(schema: dict[str, Any], path: KeyPath) -> bool:
+    for step in path[:-1]:
+        schema = key_schema(schema, step)
+    return bool(path) and path[-1] in schema.get("required", ())
+
+
+def _wrong_type_problem(
+    node: Node, path: KeyPath, schema: dict[str, Any], source: SourceFile, *, is_required: bool
+) -> Finding:
     expected_type = schema["type"]
     allowed = tuple(str(choice) for choice in schema.get("enum", ()))
     message = f"must be {_TYPE_NAMES[expected_type]}"
     if expected_type == "integer" and _range_text(schema):
         message += f" {_range_text(schema)}"
-    if node.value is None:
+    if node.value is None and not is_required:
         message += "; omit the key to use its default"
-    elif expected_type == "string" and node.raw is not None:
+    elif expected_type == "string" and node.value is not None and node.raw is not None:
         if (allowed and node.raw not in allowed) or not matches(schema.get("pattern", ""), node.raw):
             message += (
                 f" in quotes: {describe_pattern(schema['pattern'])}" if "pattern" in schema else " in quotes"

@@ -17,6 +17,9 @@ _QUANTITY: Final = re.compile(
     r"spec\.(.*\.)?((default|defaultRequest|hard|limits|requests)\.[^[]+|averageValue|sizeLimit)"
 )
 
+VERSION_LABELS: Final = ("app.kubernetes.io/version", "chart", "helm.sh/chart")
+"""The label `version` is not among them, because service meshes route by it."""
+
 
 @dataclass(frozen=True, kw_only=True)
 class Change:

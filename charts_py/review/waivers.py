@@ -15,11 +15,14 @@ from dataclasses import dataclass, replace
 from itertools import count
 from typing import Final, NamedTuple
 
+from charts_py.contract import labels
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.grouping import group_by
 from charts_py.contract.repository import WAIVERS
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.schema.setting import setting
+from charts_py.inputs.positions import KeyPath
+from charts_py.review.change import VERSION_LABELS, changes
 from charts_py.review.model import Report, SuggestedWaiver, Verdict
 from charts_py.review.review import sort_verdicts
 
@@ -126,24 +129,30 @@ def _bindings_of_risk(risk: Finding, verdict: Verdict | None) -> set[_Binding]:
 
 
 def _edit(verdict: Verdict, risk: Finding) -> object:
-    """Describe what happens to an object.
-
-    Metadata counts only if nothing else changes, because unrelated commits change labels and checksums.
-    """
+    """Describe what happens to an object. Derived metadata counts only if nothing else changes."""
     if verdict.old and not verdict.new:
         return "removed"
     if verdict.new and not verdict.old:
-        return risk.problem, _without_metadata(verdict.new)
+        return risk.problem, _without_derived(verdict.new)
 
-    changes = [change for change in verdict.changes if "metadata" not in change.steps] or verdict.changes
-    edits = sorted(_digest([_LIST_INDEX.sub("", each.path), each.old, each.new]) for each in changes)
+    written = changes(_without_derived(verdict.old), _without_derived(verdict.new)) or verdict.changes
+    edits = sorted(_digest([_LIST_INDEX.sub("", each.path), each.old, each.new]) for each in written)
     return edits or risk.problem  # The risk of an unchanged object comes from the edit of another one.
 
 
-def _without_metadata(value: object) -> object:
+def _without_derived(value: object, path: KeyPath = ()) -> object:
+    """Remove the version labels and checksums, which unrelated commits change."""
     if not isinstance(value, Mapping):
         return value
-    return {key: _without_metadata(child) for key, child in value.items() if key != "metadata"}
+    children = {key: _without_derived(child, (*path, key)) for key, child in value.items()}
+    return {key: child for key, child in children.items() if not _is_derived((*path, key))}
+
+
+def _is_derived(path: KeyPath) -> bool:
+    field, key = path[-3:-1], str(path[-1])
+    if field == ("metadata", "labels"):
+        return key in VERSION_LABELS
+    return field == ("metadata", "annotations") and key.startswith(("checksum", labels.CONFIG_CHECKSUM))
 
 
 def _digest(value: object) -> str:

@@ -121,6 +121,27 @@ def test_waiver_does_not_accept_another_edit_with_the_same_rule_and_object(branc
     assert f"{waiver.name} accepts none of these risks" in result.stdout
 
 
+@pytest.mark.parametrize("name", ["admins", "editors"], ids=["changed object", "new object"])
+@pytest.mark.parametrize(
+    ("metadata", "exit_code"),
+    [
+        ({"labels": {"team": "guests"}, "annotations": {"checksum/config": "1"}}, 1),
+        ({"labels": {"team": "blog"}, "annotations": {"argocd.argoproj.io/sync-options": "Prune=false"}}, 1),
+        ({"labels": {"team": "blog", "helm.sh/chart": "blog-2"}, "annotations": {"checksum/config": "2"}}, 0),
+    ],
+)
+def test_waiver_covers_the_metadata_except_versions_and_checksums(branch, name, metadata, exit_code):
+    def write(fields):
+        edited = binding("admins", "bloggers") | {"metadata": {"name": f"blog:{name}", **fields}}
+        branch.write(f"manifests/{name}.yaml", edited)
+
+    write({"labels": {"team": "blog"}, "annotations": {"checksum/config": "1"}})
+    branch.accept(*DIRECTORY)
+    write(metadata)
+
+    assert branch.review(*DIRECTORY).returncode == exit_code
+
+
 def test_stacked_changes_pass_alone_and_together(branch):
     branch.remove("cache")
     branch.accept(*DIRECTORY)
@@ -155,7 +176,11 @@ def test_change_that_returns_after_a_revert_brings_its_waiver(branch):
 
 @pytest.mark.parametrize(
     ("content", "message"),
-    [("", "the file is empty"), ("reason: planned\nacepts: []", "2:1: acepts: unknown key; did you mean")],
+    [
+        ("", "the file is empty"),
+        ("reason: planned\nacepts: []", "2:1: acepts: unknown key; did you mean"),
+        ("reason:\naccepts: []", "1:8: reason: must be text; found nothing"),
+    ],
 )
 def test_invalid_waiver_is_an_error_only_in_its_own_change(branch, content, message):
     (branch.root / ".novacron-waivers").mkdir()

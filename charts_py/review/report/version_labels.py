@@ -10,11 +10,9 @@ from charts_py.contract.finding import Severity
 from charts_py.contract.grouping import group_by
 from charts_py.contract.merge_patch import with_value
 from charts_py.contract.program.wording import pluralize
-from charts_py.review.change import Change
+from charts_py.review.change import VERSION_LABELS, Change
 from charts_py.review.model import Effect, Verdict
 
-_LABELS: Final = ("app.kubernetes.io/version", "chart", "helm.sh/chart")
-"""The label `version` is not among them, because service meshes route by it."""
 _MAX_SHOWN: Final = 3
 """With more objects that change nothing else, the report counts them instead."""
 
@@ -70,7 +68,7 @@ def _label_changes(verdict: Verdict) -> list[Change]:
 
 
 def _is_version_label(change: Change) -> bool:
-    is_label = change.steps[-3:-1] == ("metadata", "labels") and change.steps[-1] in _LABELS
+    is_label = change.steps[-3:-1] == ("metadata", "labels") and change.steps[-1] in VERSION_LABELS
     # An index can refer to different list entries in the old and in the new object.
     return is_label and change.op == "replace" and all(isinstance(step, str) for step in change.steps)
 
