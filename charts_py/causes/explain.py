@@ -18,10 +18,10 @@ from charts_py.contract.repository import APP_VALUES
 from charts_py.contract.schema.setting import OTHER_KEYS, setting_info, setting_key, to_plain_data
 from charts_py.contract.settings.add_ons import AddOnSettings
 from charts_py.fleet.check import FleetSource, check_settings
-from charts_py.fleet.merge import merged_settings
+from charts_py.fleet.merge import REGION_ONLY_KEYS, merged_settings
 from charts_py.fleet.runtime_rules import INDEPENDENT_KEYS
 from charts_py.fleet.suggestions import closest_match
-from charts_py.inputs.positions import KeyPath
+from charts_py.inputs.positions import Entry, KeyPath, Node
 from charts_py.resources.versions import DEFAULT_CHART_VERSIONS
 
 _SEPARATORS = re.compile(r"[\s./\[\]]+")
@@ -282,12 +282,24 @@ def _values_tree(file: FleetSource, value: Any, display_path: KeyPath, candidate
     return tree
 
 
+def _deciding_entry(root: Node, path: KeyPath) -> Entry | None:
+    """Return the entry at `path`, or the null above it that removes the values of all earlier layers."""
+    entry = None
+    for length in range(1, len(path) + 1):
+        entry = root.find(path[:length])
+        if entry is None or entry.node.value is None:
+            # A region without one of these keys has the environment's value.
+            is_unset = length == 3 and path[0] == "regions" and path[2] in REGION_ONLY_KEYS
+            return None if is_unset else entry
+    return entry
+
+
 def _row(
     file: FleetSource, display_path: KeyPath, value: Any, candidates: list[KeyPath], default_text: str | None
 ) -> Row:
     path = ".".join(str(step) for step in display_path)
     for candidate in candidates:
-        entry = file.root.find(candidate)
+        entry = _deciding_entry(file.root, candidate)
         # The fleet's digest does not apply to a region that runs its own version.
         if entry is not None and (value is not None or entry.node.value is None):
             line, column, inherited_from = entry.node.mark

@@ -146,7 +146,7 @@ def _find_fleet_files(location: Path, problems: list[Finding]) -> Iterator[Path]
         return
     visible = [entry for entry in entries if not entry.name.startswith(".")]
     for entry in visible:
-        if entry.suffix == ".yml":
+        if entry.suffix != SUFFIX and entry.suffix.lower() in (SUFFIX, ".yml"):
             problems.append(
                 file_problem(entry, f"this file would be ignored; rename it to {entry.stem}{SUFFIX}")
             )

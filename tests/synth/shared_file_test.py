@@ -121,6 +121,20 @@ def test_explain_names_the_file_that_wins() -> None:
     assert origin("dev traces") == (None, "dev.yaml:4:43")
 
 
+def test_explain_names_the_null_that_removes_a_shared_section() -> None:
+    directory = fleet("defaults:\n  serviceMesh: {enabled: true}")
+    Path("dev.yaml").write_text("environment: dev\nversion: 3.7.0\nregions: [{name: a, serviceMesh: null}]")
+
+    (row,) = explain(read_sources(directory), "dev serviceMesh.enabled")
+    assert (row.value, str(row.origin)) == (False, "dev.yaml:3:34")
+
+
+def test_shared_file_with_an_uppercase_suffix_is_not_ignored() -> None:
+    directory = fleet("defaults: {api: {spot: true}}")
+    Path("_all.yaml").rename("_all.YAML")
+    assert errors(directory) == ["_all.YAML: this file would be ignored; rename it to _all.yaml"]
+
+
 def warnings(directory: Path) -> set[str]:
     sources = read_sources(directory)
     return set(map(headline, [*ignored_setting_warnings(sources), *empty_key_warnings(sources)]))
