@@ -159,6 +159,9 @@ def exposure_of(manifest: Manifest | None) -> Exposure | None:
         ObjectId.of(manifest) == exposure.claim
         and text(routes[0], "delegate", "name") == exposure.route.name
         and list(conditions) == uri_matches(path)
+        # Any other Gateway or protocol would expose more than the route, and the diff would not report it.
+        and list(texts(manifest, "spec", "gateways")) == [host_name(exposure.host)]
+        and not (mappings(manifest, "spec", "tcp") or mappings(manifest, "spec", "tls"))
     )
     return exposure if is_genuine else None
 

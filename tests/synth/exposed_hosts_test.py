@@ -3,7 +3,8 @@
 import pytest
 import yaml
 
-from charts_py.contract.exposure import host_name
+from charts_py.contract.exposure import Exposure, host_name
+from charts_py.resources.mesh import exposures
 from charts_py.resources.network import dns
 from tests.fakes.exposed_fleet import (
     EXPOSE,
@@ -282,6 +283,23 @@ def test_imitation_of_a_hosts_certificate_crosses_the_teams_boundary(tmp_path):
 
     assert fleet.grants() == {}
     assert ("danger", "more-rights") in fleet.risks()
+
+
+@pytest.mark.parametrize(
+    "addition",
+    [{"gateways": ["other"]}, {"tcp": [{"route": [{"destination": {"host": "db.blog.svc.cluster.local"}}]}]}],
+    ids=["gateway", "protocol"],
+)
+def test_claim_that_exposes_more_than_its_route_stays_with_the_team_and_is_reported(tmp_path, addition):
+    fleet = ExposedFleet.with_teams(tmp_path, shop="")
+    claim = exposures.claim(Exposure(namespace="shop", host=HOST, path="/"))
+    claim["spec"] |= addition
+
+    fleet.set_teams(shop=f'Manifests(web.chart, "own", [{claim!r}])')
+    fleet.commit()
+
+    assert fleet.grants() == {}
+    assert {("danger", "more-rights"), EXPOSED} <= set(fleet.risks())
 
 
 def test_shared_application_reports_an_exposure_and_its_removal_once(tmp_path):

@@ -135,7 +135,7 @@ def _capturing_gateways(servers: list[_Server], owners: Mapping[str, _Server]) -
         allowed = SHARED_PORTS.get(server.port or 0)
         if allowed is None or not any(map(server.may_configure, owners.values())):
             continue
-        if server.address and server.gateway.namespace not in (names.ISTIO_NAMESPACE, names.NAMESPACE):
+        if server.address:
             problem = f"its bind address would take port {server.port} from the gateway's other hosts"
             yield violation(server.gateway, server.field, problem, "remove bind, or use another port")
         if server.protocol not in allowed:
