@@ -2,6 +2,8 @@
 
 The warnings of one component share a page, with one section for each alert. A critical alert has a page of
 its own, so that a person who is paged reads nothing else. So does a warning that fits no shared page.
+
+The links point to the main branch, so moving a runbook breaks the link that every deployed release sends.
 """
 
 from __future__ import annotations
