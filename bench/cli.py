@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from bench import report_file
-from bench.measure import DESCRIPTIVE_ERRORS
+from bench.measure import DESCRIPTIVE_ERRORS, progress
 from bench.system_info import RunInfo
 from bench.verdict import Section, Verdict, print_verdicts, require_reached
 from tests.harness.processes import Interrupted
@@ -84,7 +84,10 @@ class Benchmark:
         for measure in filter(None, parts.values()):
             verdicts: Sequence[Verdict] = ()
             for section, about in measure(RunInfo()):
-                texts[section.title] = section.text(about)
+                if section.is_in_report:
+                    texts[section.title] = section.text(about)
+                else:
+                    progress(section.text(about))
                 verdicts = section.verdicts
                 yield report_file.render(*header, sections={**texts, **(footer or {})})
             print_verdicts(verdicts)

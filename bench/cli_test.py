@@ -28,6 +28,19 @@ def test_partial_report_is_printed_after_an_error_and_saved_only_with_write(tmp_
     assert benchmark.read_report() == "first\n"
 
 
+def test_section_for_contributors_goes_to_the_terminal_and_keeps_its_limit(tmp_path, capsys):
+    benchmark = Benchmark(str(tmp_path / "__main__.py"), None)
+    verdicts = [Verdict("no slower than before", False, "twice as long")]
+    section = Section(title="one", paragraphs=["3 s"], verdicts=verdicts, is_in_report=False)
+    parts = {"one": lambda _start: iter([(section, "now")])}
+
+    assert (
+        benchmark.main(lambda options: benchmark.run_parts(options, "# Head", parts=parts), ["--write"]) == 1
+    )
+    assert benchmark.read_report() == "# Head\n"
+    assert "3 s" in capsys.readouterr().err
+
+
 def test_missed_limit_fails_the_run_after_the_whole_report_is_written(tmp_path, capsys):
     benchmark = Benchmark(str(tmp_path / "__main__.py"), None)
     section = Section(title="one", paragraphs=["3 s"], verdicts=[Verdict("under 2 s", False, "3 s")])

@@ -45,7 +45,8 @@ class Section:
     """A section of a report.
 
     `figures` has the results that no table shows, by caption. `problems` lists the measurements that failed,
-    with their reasons. `omitted` names what a full run would also have measured.
+    with their reasons. `omitted` names what a full run would also have measured. A section that matters only
+    to contributors has `is_in_report=False`, and goes to the terminal.
     """
 
     title: str
@@ -54,6 +55,7 @@ class Section:
     verdicts: Sequence[Verdict] = ()
     problems: Sequence[str] = ()
     omitted: str = ""
+    is_in_report: bool = True
 
     def text(self, about: str) -> str:
         """Return the body as Markdown. `about` describes when, where and how it was measured."""

@@ -1,4 +1,7 @@
-"""Time `novacron synth` and `novacron diff` after a one-line edit, in turns with an earlier release."""
+"""Time `novacron synth` and `novacron diff` after a one-line edit, in turns with an earlier release.
+
+This finds regressions. Its figures go to the terminal, because the report describes only this version.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +45,6 @@ class Case:
             f"{self.label} takes at most {self.limit} times as long as in {RELEASE}",
             self.ratio <= self.limit,
             f"{self.ratio:.2f} times as long as in {RELEASE}",
-            caption=self.label,
         )
 
 
@@ -59,7 +61,10 @@ def measure(runner: Runner, directory: Path, large_regions: int) -> tuple[Sectio
         "One value of one region changes before each synth, and the diff shows such a change."
     )
     section = Section(
-        title=TITLE, verdicts=[case.verdict for case in cases], paragraphs=[method, results_table(results)]
+        title=TITLE,
+        verdicts=[case.verdict for case in cases],
+        paragraphs=[method, results_table(results)],
+        is_in_report=False,
     )
     return section, Headlines()
 

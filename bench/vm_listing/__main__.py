@@ -18,7 +18,6 @@ from typing import Any, Final
 from bench import report_file
 from bench.cli import Benchmark, positive_int
 from bench.measure import MeasureError, progress
-from bench.release import RELEASE, export_release
 from bench.system_info import RunInfo
 from bench.table import markdown, spread
 from bench.verdict import Verdict, print_verdicts, require_reached
@@ -31,8 +30,7 @@ from tests.harness.processes import RUNTIME, Process, Supervisor
 from tests.harness.toolchain import CHECKOUT
 
 _VMS: Final = 200
-_COMPARED_VMS: Final = 20
-"""The size at which the earlier release runs too. A small one keeps the benchmark short."""
+_FEW_VMS: Final = 20
 
 _LIMIT_SECONDS: Final = 1.0
 _POLL_SECONDS: Final = 5.0
@@ -63,11 +61,10 @@ class _Result:
 
 
 class _Store:
-    """The replica store of the release in `source`, with the VMs in `data`."""
+    """The replica store with the VMs in `data`."""
 
-    def __init__(self, supervisor: Supervisor, source: Path, data: Path) -> None:
+    def __init__(self, supervisor: Supervisor, data: Path) -> None:
         self._supervisor = supervisor
-        self._source = source
         self._data = data
         self._latest = {vm: max(vm_directory(data, vm).glob("*Z")).name for vm in list_handles(data)}
         self._admin = f"127.0.0.1:{worker.port()}"
@@ -81,7 +78,7 @@ class _Store:
         command: list[str | Path] = [sys.executable, "-m", RUNTIME, "network", "--insecure"]
         command += ["--config", config, "--data", self._data, "--token-file", token_file]
         command += ["--listen", f"127.0.0.1:{worker.port()}", "--admin", self._admin]
-        process = self._supervisor.start("store", command, environment={"PYTHONPATH": str(self._source)})
+        process = self._supervisor.start("store", command, environment={"PYTHONPATH": str(CHECKOUT)})
         self._supervisor.wait_ready(process, self._is_ready)
         return process
 
@@ -190,18 +187,13 @@ def _render(results: Sequence[_Result], run_info: RunInfo) -> str:
 def _measure(options: argparse.Namespace) -> Iterator[str]:
     run_info, results = RunInfo(), []
     with Supervisor() as supervisor:
-        release = export_release(supervisor.directory)
-        for label, source, vm_count in (
-            (RELEASE, release, _COMPARED_VMS),
-            ("this version", CHECKOUT, _COMPARED_VMS),
-            ("this version", CHECKOUT, options.vms),
-        ):
+        for vm_count in (_FEW_VMS, options.vms):
             data = supervisor.directory / f"store-{vm_count}"
             if not data.exists():
                 progress(f"creating {vm_count} VMs")
                 history.create(data, vm_count)
-            store = _Store(supervisor, source, data)
-            results.append(_run(supervisor, store, f"{label}, {vm_count} VMs", options.runs))
+            store = _Store(supervisor, data)
+            results.append(_run(supervisor, store, f"{vm_count} VMs", options.runs))
             yield _render(results, run_info)
     verdicts = list(_verdicts(results[-1]))
     print_verdicts(verdicts)
