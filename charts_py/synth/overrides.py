@@ -1,6 +1,10 @@
 """Validate the commit of each override, and read what its Application needs to sync that commit.
 
 The manifests come from the override's commit, but the Application and its AppProject come from this run.
+They therefore get the grants and sync settings that the commit's objects need. A commit is refused if one of
+its objects has since moved between layers. Argo CD reads `Prune=confirm` from the live object, so a volume
+that a later commit created waits for the usual confirmation. `--forget-removed` keeps the records of
+overridden and held regions.
 """
 
 from __future__ import annotations

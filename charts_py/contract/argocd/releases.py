@@ -3,6 +3,8 @@
 Argo CD computes the ID from the files of each commit, with a generated Jsonnet program. A hash in Git would
 make any two pull requests for one layer conflict. The ID becomes `spec.source.name` of the regions'
 Applications, which Argo CD copies to the status with each comparison.
+
+Synth refuses a hand-written manifest in the directory of a layer with releases, because the ID would omit it.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 A denial fails the whole sync of a parent. Under the shared root Application, a frozen add-on would therefore
 keep every later sync wave from the other environments.
+
+The root keeps skipped copies of the add-ons' Applications until `--forget-removed`.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 Later waves follow the first one, so a newer release in the earlier environment does not strand them.
 `order_policy.py` and `release_policies.py` enforce the annotations.
+
+All environments of a chain use the first one's shard. While the earlier environment has an override, every
+wave waits for the release `overridden`, which no record has. An ordered layer needs an approval for its first
+release if the hub lacks the mutating policies. The gates apply only to a write that changes the release.
 """
 
 from __future__ import annotations

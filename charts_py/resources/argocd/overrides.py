@@ -1,6 +1,22 @@
 """Run one commit of a layer in one region, regardless of the order and the soak.
 
 `synth/overrides.py` validates that commit. See `docs/development/rollout-mechanism.md`.
+
+An Application runs one sync at a time, so the syncs of the bad commit must end before an override applies:
+
+- If the rollout waits for a region, or is in its backoff, `end-superseded` terminates its sync, and Argo CD
+  starts one for the override's commit. If a user started the sync, the policy starts its next attempt.
+  Without the mutating policies, the health check fails a wait that is 30 seconds old, and the backoff lasts
+  at most 20 seconds. Argo CD runs the health check at each poll, and when a region's status changes.
+- If the rollout retries a self-heal that omits the region, the policy does the same, with all regions.
+  Without the mutating policies, the user must terminate the rollout's sync.
+- If the region's own sync waits for an unhealthy object or retries, the policy terminates it. Without the
+  mutating policies, the user must do so.
+- If the region's sync waits for a hook or a confirmation, or was started manually, the user must always
+  terminate it.
+
+Without a rollout, the first two cases apply to the parent that orders dependent charts. With `per-cluster`,
+its backoff lasts up to a minute. An override bypasses neither a sync window nor disabled auto-sync.
 """
 
 from __future__ import annotations

@@ -3,9 +3,11 @@
 A record has two jobs:
 
 - Its CRD is installed after the admission policies, and Argo CD applies nothing while a kind is unknown. A
-  hub whose policies would ignore the gates therefore does not sync the rollout.
+  hub whose policies would ignore the gates therefore does not sync the rollout. Only an override passes.
 - If another environment waits, the record is the rollout's last wave. The order policy admits it as it would
   one more region, so it has a release only after that release has soaked and the regions have responded.
+
+The CRD does not show that someone has deleted a policy since. `novacron status` reports that.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """Risks that a sync waits forever, because an object needs another one from a later phase or wave.
 
 Argo CD starts a wave only when the previous one is healthy. It moves Namespaces and CRDs forward by itself.
+The rules assume the standard health checks, unless the same cluster has an `argocd-cm` with a custom one.
 The end-to-end scenario `stuck-syncs` has a case for each of these predictions.
 """
 

@@ -1,4 +1,8 @@
-"""Parse a point in time, and select the recovery points at or before it."""
+"""Parse a point in time, and select the recovery points at or before it.
+
+If the clocks of the source host and the replica store disagree about a recovery point's time, the later one
+counts.
+"""
 
 from __future__ import annotations
 

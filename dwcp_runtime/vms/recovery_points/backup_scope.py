@@ -7,6 +7,9 @@ every sync in progress, would take the space of a whole disk. Velero's Kopia upl
 The file names the recovery points to skip, and never the one to keep. If it is out of date, for example after
 a rollback to a version that does not write it, the backup grows but still contains the latest recovery point.
 `history` relies on the order in which the file lists them.
+
+Velero also obeys a `.kopiaignore` or `CACHEDIR.TAG` file that a user has sent to the replica store. The event
+`backup-may-exclude-vms` asks the user to delete such a file.
 """
 
 from __future__ import annotations

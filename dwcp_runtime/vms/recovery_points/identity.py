@@ -4,6 +4,16 @@ A VM is identified by its UUID and its owner. The owner is the name in the sende
 that a sender claims about itself gives it access to the VMs of other hosts.
 
 A known UUID under a new name is the same VM only if it cannot be a clone that kept the UUID.
+
+These cases create a second entry:
+
+- A VM that was deleted and rebuilt under its name, on the same host. The old entry is marked as superseded. A
+  failover starts only the new VM, or neither if that has no recovery point yet. A script for the old VM needs
+  `&point=`.
+- A VM that has the name of a VM on another host. A failover starts the one with the newer recovery point, and
+  reports the other as failed.
+- A clone with a new name and the old UUID, or a VM that was renamed under plain QEMU. A failover starts
+  neither until the user chooses with `--only`.
 """
 
 from __future__ import annotations
