@@ -39,7 +39,7 @@ class PendingChange:
     release: str
     gates: Sequence[Gate]
     commit: str
-    """The last commit that changed the layer or its rollout."""
+    """The commit since which this change has waited."""
     since: str
     objects: Mapping[ObjectId, str]
     """What happens to each changed object: `created`, `updated` or `deleted`."""

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import cache
+from itertools import count
 from pathlib import Path
 from typing import NamedTuple
 
@@ -37,6 +38,13 @@ class _Desired(NamedTuple):
     release: str
 
 
+class _Edit(NamedTuple):
+    """A commit that changed a layer or its rollout."""
+
+    commit: str
+    time: str
+
+
 class PendingChanges:
     """Runs Git only for a rollout that has an approval setting and a region that lacks its commit."""
 
@@ -47,7 +55,7 @@ class PendingChanges:
         # `status --wait` asks the same questions at every poll.
         self._desired = cache(self._read_desired)
         self._files = cache(self._read_files)
-        self._last_change = cache(self._read_last_change)
+        self._edit = cache(self._read_edit)
         self.problems: dict[RolloutId, Finding] = {}
         """Why the change of a rollout is unknown."""
 
@@ -80,8 +88,7 @@ class PendingChanges:
         if not self._has_commits(identity, list(map(_running_commit, rollout.regions))):
             return None
 
-        directories = [_directory(identity, each) for each in desired.applications]
-        commit, since = self._last_change(parent.compared, _rollout_directory(identity), *directories)
+        commit, since = self._first_edit(rollout, parent.compared, change_id(gates))
         words = ["novacron", "approve", "--environment", identity.environment, "--layer", identity.layer]
         words += ["--change", change_id(gates), *(["--context", self._context] if self._context else [])]
         return PendingChange(
@@ -93,6 +100,24 @@ class PendingChanges:
             objects=self._changed_objects(rollout, desired, parent.compared),
             command=shlex.join(words),
         )
+
+    def _first_edit(self, rollout: Rollout, tip: str, change: str) -> _Edit:
+        """Return the commit since which the same change has waited.
+
+        A setting such as a freeze or the soak edits the rollout, but keeps the change.
+        """
+        identity = rollout.identity
+        applications = self._desired(identity, tip).applications
+        directories = (_rollout_directory(identity), *(_directory(identity, each) for each in applications))
+        edits = (self._edit(tip, skipped, directories) for skipped in count())
+        first = next(edits)
+        assert first is not None  # The rollout's files exist at the tip.
+        while earlier := next(edits):
+            desired = self._desired(identity, earlier.commit)
+            if change_id(find_gates(desired.applications, rollout.regions, desired.release)) != change:
+                break
+            first = earlier
+        return first
 
     def _has_commits(self, identity: RolloutId, revisions: Sequence[str]) -> bool:
         for commit in filter(COMMIT.fullmatch, revisions):
@@ -136,10 +161,14 @@ class PendingChanges:
         pairs = (entry.split("\t", 1) for entry in entries)
         return {path: blob for blob, path in pairs if path.endswith(".yaml")}
 
-    def _read_last_change(self, commit: str, *directories: str) -> tuple[str, str]:
-        options = ("-1", "--first-parent", "--no-show-signature", "--format=%H %ct")
-        last, seconds = git.git_output(self._root, "log", *options, commit, "--", *directories).split()
-        return last, f"{datetime.fromtimestamp(int(seconds), UTC):%Y-%m-%dT%H:%M:%SZ}"
+    def _read_edit(self, tip: str, skipped: int, directories: Sequence[str]) -> _Edit | None:
+        """Return the newest commit of the directories after skipping some, or None if none is left."""
+        options = ("-1", f"--skip={skipped}", "--first-parent", "--no-show-signature", "--format=%H %ct")
+        fields = git.git_output(self._root, "log", *options, tip, "--", *directories).split()
+        if not fields:
+            return None
+        commit, seconds = fields
+        return _Edit(commit, f"{datetime.fromtimestamp(int(seconds), UTC):%Y-%m-%dT%H:%M:%SZ}")
 
 
 def _may_need_approval(rollout: Rollout) -> bool:

@@ -69,6 +69,21 @@ def test_change_keeps_its_id_and_age_until_its_own_layer_changes(fleet):
     assert read(fleet, fleet.commit(), **running)[0].change.id != rollout.change.id
 
 
+def test_change_dates_from_its_approval_setting_and_keeps_that_age_through_other_settings(fleet):
+    def configure(**argocd):
+        fleet.set_environment("production", ["east", "west"], after="staging", **argocd)
+        return fleet.commit()
+
+    running = dict.fromkeys(("staging", "production"), configure())
+    fleet.release("shop", "2")
+    fleet.commit()
+    first = configure(approval=True)
+    weekend = {"name": "weekend", "start": "Fri 16:00", "end": "Mon 08:00", "timeZone": "UTC"}
+    configure(approval=True, freezes=[weekend])
+    newest = configure(approval=True, soak="1m")
+    assert read(fleet, newest, **running)[0].change.commit == first
+
+
 def test_without_mutating_policies_a_first_release_can_be_approved_only_after_stagings_record(fleet):
     fleet.set_environment("production", ["east", "west"], after="staging", kubernetes="1.35")
     commit = fleet.commit()
