@@ -8,7 +8,7 @@ from typing import Any
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, mappings, text
-from charts_py.contract.argocd import records
+from charts_py.contract.argocd import denials, records
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.objects import sync_wave
 from charts_py.contract.manifest import Manifest
@@ -175,7 +175,12 @@ class LiveApplication(ArgoApplication):
         operation = mapping(self.manifest, "status", "operationState")
         phase, started = text(operation, "phase"), text(operation, "startedAt")
         if phase in ("Running", "Terminating"):
-            return self.waiting(f"syncing: {_operation_message(operation)}", started)
+            message = _operation_message(operation)
+            # A denial stays in the status until the next attempt, even if its cause is gone.
+            if denial := denials.wait_reason(message):
+                reason = f'Argo CD tries again within a minute. Its last attempt ended with "{denial}"'
+                return self.waiting(reason, started)
+            return self.waiting(f"it is syncing: {message}", started)
         if "operation" in self.manifest:
             return self.waiting("a sync is starting")
 

@@ -224,14 +224,12 @@ def _environment_obstacle(earlier: Rollout, now: datetime) -> RolloutBlocker | N
     """Return why the earlier environment has not proved its newest release."""
     pending = earlier.parent.unsynced_objects if earlier.parent else set()
     regions = [region for region in earlier.regions if not region.is_lost]
+    behind = f"it is {earlier.frozen}" if earlier.frozen else "it has not received the commit yet"
     obstacles = [
+        *(each.waiting("it is under an override") for each in regions if each.desired_override),
+        # After an override is removed, the region keeps its commit until its turn.
         *(
-            each.waiting("it is under an override")
-            for each in regions
-            if each.desired_override or each.override
-        ),
-        *(
-            each.waiting("it has not received the commit yet") if each.name in pending else each.obstacle()
+            each.waiting(behind) if each.name in pending or each.override else each.obstacle()
             for each in regions
         ),
         _soak_obstacle(regions, now),

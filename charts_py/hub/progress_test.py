@@ -10,7 +10,7 @@ from tests.fakes.live_applications import EARLIER, GOAL, LATER, NEW, NEWER, OLD,
         ({"conditions": [{"type": "ComparisonError", "message": "unsigned\nimage"}]}, "unsigned image"),
         ({"sync": {"comparedTo": {"source": {"targetRevision": OLD}}}}, "not compared"),
         ({"sync": {"status": "OutOfSync"}}, "manual sync"),
-        ({"operationState": {"phase": "Running", "message": "a hook"}}, "syncing: a hook"),
+        ({"operationState": {"phase": "Running", "message": "a hook"}}, "it is syncing: a hook"),
         ({"operationState": {"phase": "Failed", "syncResult": {"revision": NEW}}}, "sync failed"),
         ({"operationState": {"phase": "Succeeded", "finishedAt": LATER}}, "not checked its health"),
         ({"health": {"status": "Progressing"}}, "Progressing"),
@@ -94,3 +94,54 @@ def test_first_wave_names_what_it_awaits_in_the_earlier_environment(staging, rea
     obstacle = rollout(parent(NEW, "west"), first, staging).obstacle
     assert obstacle.application == ("test" if reason else "rollout")
     assert reason is None or obstacle.reason.startswith(f"earlier comes first, and {reason}")
+
+
+@pytest.mark.parametrize(
+    ("annotations", "reason"),
+    [
+        ({}, "it has not received the commit yet"),
+        (
+            {labels.FREEZES: "hold,2029-12-31 00:00,2030-01-02 00:00,UTC"},
+            "it is frozen by hold until 2030-01-02 00:00 (UTC)",
+        ),
+    ],
+)
+def test_first_wave_does_not_wait_for_a_removed_override_of_the_earlier_environment(annotations, reason):
+    staging, in_git = (
+        region("test", annotations={labels.OVERRIDE: OLD}),
+        region("test", annotations=annotations),
+    )
+    for each in (staging, in_git):
+        each["metadata"]["labels"][labels.ENVIRONMENT] = "earlier"
+    first = region("west", OLD)
+    first["metadata"]["labels"][labels.AFTER] = "earlier"
+    obstacle = rollout(parent(NEW, "west"), first, staging, generated=[in_git]).obstacle
+    assert obstacle.reason == f"earlier comes first, and {reason}"
+
+
+@pytest.mark.parametrize(
+    ("policy", "denial", "is_wait"),
+    [
+        ("novacron-region-order-argocd", "waiting for west, which soaks until 2030-01-01T00:04:30Z", True),
+        (
+            "novacron-region-order.release-argocd",
+            "waiting for staging, which has not proved this release yet",
+            True,
+        ),
+        ("novacron-freezes-argocd", "the environment is frozen by hold until 2030-01-01 00:04 (UTC)", True),
+        ("novacron-freezes-argocd", "expression 'variables.active' resulted in error: no such key", False),
+        ("company-rules", "waiting for a ticket", False),
+    ],
+)
+def test_denial_that_makes_a_rollout_wait_is_reported_as_its_last_attempt(policy, denial, is_wait):
+    error = (
+        f"applications.argoproj.io \"east\" is forbidden: ValidatingAdmissionPolicy '{policy}' with binding "
+        f"'{policy}.0' denied request: {denial}"
+    )
+    waiting = parent(NEW, "east")
+    result = {"kind": "Application", "name": "east", "hookPhase": "Failed", "message": error}
+    waiting["status"]["operationState"]["syncResult"] = {"resources": [result]}
+
+    retry = f'Argo CD tries again within a minute. Its last attempt ended with "{denial}"'
+    expected = retry if is_wait else f"it is syncing: Application east: {error}"
+    assert rollout(waiting, region("west"), region("east", OLD)).obstacle.reason == expected

@@ -13,13 +13,12 @@ import json
 from typing import Final
 
 from charts_py.contract import labels, names
+from charts_py.contract.argocd import denials
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.freeze import WEEKDAYS
 from charts_py.resources.admission import forbid_unless, match_writes, validating_policy
 from charts_py.resources.argocd.order_policy import CHANGES_RELEASE, NOW, annotation_of, label_of
 from charts_py.resources.argocd.projects import API_VERSION, COMPONENT
-
-NAME: Final = f"{names.PRODUCT}-freezes"
 
 _MINUTES_PER_DAY: Final = 24 * 60
 _MINUTES_PER_WEEK: Final = 7 * _MINUTES_PER_DAY
@@ -91,7 +90,7 @@ def freeze_policy(namespace: str) -> list[Manifest]:
     validation = forbid_unless("size(variables.active) == 0", "the environment is frozen")
     validation["messageExpression"] = "'the environment is frozen by ' + variables.active.join(' and ')"
     return validating_policy(
-        f"{NAME}-{namespace}",
+        f"{denials.FREEZE_POLICY}-{namespace}",
         component=COMPONENT,
         requests=match_writes(API_VERSION, "applications"),
         conditions=_CONDITIONS,

@@ -14,7 +14,7 @@ from copy import deepcopy
 from typing import Final
 
 from charts_py.contract import labels, names
-from charts_py.contract.argocd import order, records
+from charts_py.contract.argocd import denials, order, records
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.admission import match_writes, validating_policy
 from charts_py.resources.argocd.projects import API_VERSION, COMPONENT
@@ -233,7 +233,7 @@ def region_order_policy(namespace: str) -> list[Manifest]:
     writes = match_writes(API_VERSION, "applications")
     writes["resourceRules"] += match_writes(records.API_VERSION, records.PLURAL)["resourceRules"]
     policy, binding = validating_policy(
-        f"{names.PRODUCT}-region-order-{namespace}",
+        f"{denials.ORDER_POLICY}-{namespace}",
         component=COMPONENT,
         requests=writes,
         conditions={"promotes": _PROMOTES},

@@ -11,7 +11,7 @@ from __future__ import annotations
 from typing import Final
 
 from charts_py.contract import labels, names
-from charts_py.contract.argocd import records, releases
+from charts_py.contract.argocd import denials, records, releases
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.admission import forbid_unless, match_writes, mutating_policy, validating_policy
 from charts_py.resources.argocd import order_policy
@@ -69,8 +69,7 @@ def release_policies(namespace: str, *, has_mutating_policies: bool) -> list[Man
     )
 
     policies = validating_policy(
-        # The notification for stuck rollouts recognizes a normal denial by this prefix.
-        f"{names.PRODUCT}-region-order.release-{namespace}",
+        f"{denials.ORDER_POLICY}.release-{namespace}",
         component=COMPONENT,
         requests=_WRITES,
         conditions={
@@ -107,7 +106,7 @@ def _find_release(namespace: str) -> list[Manifest]:
 
 def _compare_record(namespace: str) -> list[Manifest]:
     policy, binding = validating_policy(
-        f"{names.PRODUCT}-region-order.record-{namespace}",
+        f"{denials.ORDER_POLICY}.record-{namespace}",
         component=COMPONENT,
         requests=_WAITING_WRITES,
         conditions={"awaits-record": f"{_IS_AWAITED_RECORD} && {_AWAITED} != '{releases.OVERRIDDEN}'"},

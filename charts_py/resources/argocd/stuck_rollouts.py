@@ -13,11 +13,10 @@ from typing import Final
 import yaml
 
 from charts_py.contract import labels, names
-from charts_py.contract.argocd import order
+from charts_py.contract.argocd import denials, order
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
-from charts_py.resources.argocd import freeze_policy
 from charts_py.resources.argocd.freeze_alerts import (
     FrozenApplications,
     environment_matchers,
@@ -140,8 +139,7 @@ def _stuck_condition() -> str:
 
 def _rejected_child_condition() -> str:
     """Match a parent whose objects the hub rejects for another reason than the order or a freeze."""
-    policies = f"{names.PRODUCT}-region-order|{freeze_policy.NAME}"
-    rejected = f'.status == "SyncFailed" && !((.message ?? "") matches "{policies}")'
+    rejected = f'.status == "SyncFailed" && !((.message ?? "") matches "{denials.POLICY_PATTERN}")'
     return (
         f"!({_IS_REGION}) && {_KEEPS_FAILING} && any({_OPERATION}?.syncResult?.resources ?? [], {rejected})"
     )
