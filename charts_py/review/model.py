@@ -143,6 +143,8 @@ class ObjectReview:
     """Whether one of NovaCron's own components generates it."""
     exists_in_other_region: Callable[[], bool] = field(default=lambda: False, compare=False)
     """Returns whether another region of the environment already has an identical object."""
+    awaited_directories: tuple[str, ...] = ()
+    """The layer's directories in the environment that must run the change first."""
     argocd_cluster: str = ""
     """The name of the cluster in Argo CD; "" for Argo CD itself."""
     shares_cluster: bool = False

@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 import yaml
 
-from tests.fakes.team_fleet import TeamFleet, config_map, fleet_file
+from tests.fakes.team_fleet import TeamFleet, config_map, deployment, fleet_file
 from tests.in_process_cli import novacron_output
 
 pytestmark = pytest.mark.slow
@@ -119,6 +119,27 @@ def test_override_passes_the_order_the_approval_and_the_freeze(tmp_path):
     configure(fleet, "production", **production, layers={"app/shop": {"overrides": {"production": good}}})
     fleet.commit()
     assert report(fleet)["when"] == ["production gets its override without waiting."]
+
+
+@pytest.mark.parametrize(
+    ("production", "changed", "is_noted"),
+    [
+        ({"after": "staging"}, ["staging", "production"], False),
+        ({"after": "staging"}, ["production"], True),
+        ({"approval": True}, ["staging", "production"], True),
+    ],
+)
+def test_new_image_needs_no_promotion_if_production_waits_until_staging_runs_it(
+    tmp_path, production, changed, is_noted
+):
+    fleet = create(tmp_path, **production)
+    for tag, environments in (("1.0", ["staging", "production"]), ("1.1", changed)):
+        for environment in environments:
+            manifest = yaml.safe_dump(deployment("default", tag=tag))
+            fleet.write(f"fleet/manifests/{environment}/shop/web.yaml", manifest)
+        fleet.commit()
+    rules = {risk["rule"] for verdict in report(fleet)["verdicts"] for risk in verdict["risks"]}
+    assert ("image-not-promoted" in rules) == is_noted
 
 
 @pytest.mark.parametrize(("remaining", "is_lifted"), [([CURRENT], False), ([PAST, FUTURE], True)])

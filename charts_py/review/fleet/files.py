@@ -42,6 +42,7 @@ from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.fleet.known_risks import KnownRisks
 from charts_py.review.fleet.locations import FleetObject, Moves, region_of
 from charts_py.review.fleet.takeovers import LiveKey, Takeover
+from charts_py.review.fleet.timings import awaited_directories
 from charts_py.review.model import ManifestLookup, OtherFile, Verdict
 from charts_py.review.pairing import Pair, pair_objects
 from charts_py.review.redact import redacted
@@ -127,6 +128,7 @@ class _FleetChange:
     ) -> None:
         self._lookup = lookup
         self._destinations = destinations
+        self._awaited = awaited_directories(destinations.after)
         self._edited_paths = {file.path for file in files if file.old != file.new}
         self._objects_of_regions = cache(partial(_objects_of_regions, lookup, destinations, contexts))
 
@@ -171,6 +173,7 @@ class _FleetChange:
         return changed.with_facts(
             *risks,
             application=latest.directory,
+            awaited_directories=self._awaited.get(latest.directory, ()),
             new_application=new_application,
             argocd_cluster=latest.argocd_cluster,
             applied_manually=is_applied_manually(latest.path),

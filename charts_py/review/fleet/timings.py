@@ -10,10 +10,9 @@ from typing import Any, NamedTuple
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.argocd import freezes, releases
-from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.delivery import ArgoCd
-from charts_py.generated_files.destinations import Destinations
+from charts_py.generated_files.destinations import Destinations, Revision
 from charts_py.review.model import Effect, Verdict
 from charts_py.review.timing import Timing
 
@@ -43,25 +42,43 @@ def find_timings(
     return sorted(timings, key=lambda each: (each.environment, each.layers))
 
 
+def awaited_directories(revision: Revision) -> dict[str, tuple[str, ...]]:
+    """Return the directories of the earlier environment that must run a commit first, by later directory."""
+    rollouts = _rollouts(revision)
+    awaited = {}
+    for (_, layer), applications in rollouts.items():
+        earlier = tuple(rollouts.get((_earlier_environment(applications.values()) or "", layer), ()))
+        for directory, application in applications.items():
+            if earlier and not _annotation(application, labels.OVERRIDE):
+                awaited[directory] = earlier
+    return awaited
+
+
+def _rollouts(revision: Revision) -> dict[tuple[str, str], dict[str, Manifest]]:
+    """Return the regions' Applications by environment and layer, and then by directory."""
+    rollouts: dict[tuple[str, str], dict[str, Manifest]] = {}
+    for directory, application in revision.deployed.applications.items():
+        if application.definition:
+            _, environment, _, layer = directory.split("/", 3)
+            rollouts.setdefault((environment, layer), {})[directory] = application.definition.manifest
+    return rollouts
+
+
+def _earlier_environment(rollout: Iterable[Manifest]) -> str | None:
+    return next(filter(None, (_label(each, labels.AFTER) for each in rollout)), None)
+
+
 def _changed_layers(verdicts: Iterable[Verdict], destinations: Destinations) -> Iterator[_ChangedLayer]:
     before, after = destinations.before.deployed, destinations.after.deployed
     parents = {file.rpartition("/")[0]: file for verdict in verdicts for file in verdict.files}
     changed = set(filter(None, map(after.directory_of, parents.values())))
-    manifests = {
-        path: each.definition.manifest for path, each in after.applications.items() if each.definition
-    }
-    for (_, name), directories in group_by(manifests, _environment_and_layer).items():
-        rollout = [manifests[directory] for directory in directories]
-        old = [before.applications[each].definition for each in directories if each in before.applications]
+    for (_, name), manifests in _rollouts(destinations.after).items():
+        rollout = list(manifests.values())
+        old = [before.applications[each].definition for each in manifests if each in before.applications]
         known = {_annotation(each.manifest, labels.AFTER_KNOWN) for each in old if each}
         starts_waiting = _annotation(rollout[0], labels.AFTER_KNOWN) not in known
-        for directory in changed.intersection(directories):
+        for directory in changed.intersection(manifests):
             yield _ChangedLayer(name, manifests[directory], rollout, starts_waiting)
-
-
-def _environment_and_layer(directory: str) -> tuple[str, str]:
-    _, environment, _, layer = directory.split("/", 3)
-    return environment, layer
 
 
 def _changed_add_ons(verdicts: Iterable[Verdict]) -> Iterator[_ChangedLayer]:
@@ -87,7 +104,7 @@ def _timing(layer: _ChangedLayer, fleet_file: Callable[[str], Mapping[str, Any]]
     periods = freezes.of_application(layer.application)
     return replace(
         timing,
-        after=next(filter(None, (_label(each, labels.AFTER) for each in layer.rollout)), None),
+        after=_earlier_environment(layer.rollout),
         needs_approval=releases.EVERY_RELEASE in approvals
         or (layer.starts_waiting and releases.FIRST_RELEASE in approvals),
         frozen=freezes.frozen_at(periods, now),

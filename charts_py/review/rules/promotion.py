@@ -30,6 +30,7 @@ class DeployedImages:
         self._lookup = lookup
         self._changed: dict[tuple[str, str], list[ObjectReview]] = {}
         self._builds: dict[tuple[str, str], dict[str, set[Image]]] = {}
+        self._awaited: dict[str, set[Image]] = {}
         self._answers: dict[tuple[Image, str, bool], bool] = {}
 
     def add(self, review: ObjectReview) -> None:
@@ -49,7 +50,7 @@ class DeployedImages:
         if not is_production(review.cluster) or not self._earlier or (review.built_in and review.old is None):
             return
         for _, image in image_changes(*review.changed_configurations):
-            if image is None or image.is_chart:
+            if image is None or image.is_chart or self._is_awaited(image, review.awaited_directories):
                 continue
             # A new object may only move or copy what production already runs.
             key = image, review.object.kind, review.old is None
@@ -64,6 +65,17 @@ class DeployedImages:
                     "deploy it there first. If a Helm chart or your own code sets the image, give each "
                     "environment its own version. Otherwise, promote it with novacron release --from",
                 )
+
+    def _is_awaited(self, image: Image, directories: Sequence[str]) -> bool:
+        """Return whether `argocd.after` makes the earlier environment run the image first."""
+        for directory in directories:
+            if directory not in self._awaited:
+                images = (find_images(configuration(each)) for each in self._lookup.in_directory(directory))
+                self._awaited[directory] = {other for each in images for other in each.values()}
+            candidates = (other for other in self._awaited[directory] if other.program == image.program)
+            if any(is_same_build(image, other) for other in candidates):
+                return True
+        return False
 
     def _is_deployed(self, image: Image, kind: str, clusters: Sequence[str]) -> bool:
         for other_kind in dict.fromkeys((kind, *(name.partition(".")[0] for name in POD_KINDS))):
