@@ -27,6 +27,8 @@ class Timing:
     is_ordered: bool = False
     """Whether the environment has `argocd.after`, even if these layers do not wait."""
     after: str | None = None
+    is_held: bool = False
+    """Whether an override in the earlier environment holds these layers."""
     needs_approval: bool = False
     is_override: bool = False
     frozen: Frozen | None = None
@@ -43,6 +45,7 @@ class Timing:
             "layers": list(self.layers),
             "revision": self.revision,
             "after": self.after,
+            "held": self.is_held,
             "approval": self.needs_approval,
             "override": self.is_override,
             "freeze": self.frozen.to_json() if self.frozen else None,
@@ -60,7 +63,10 @@ def statements(timings: Sequence[Timing]) -> list[str]:
     ]
     lines += _first_statements(regular, timings)
     for timing in sorted(regular, key=lambda each: _depth(each, regular)):
-        conditions = [f"until {timing.after} runs this commit healthily"] if timing.after else []
+        conditions = []
+        if timing.after:
+            removal = "has no override and " if timing.is_held else ""
+            conditions.append(f"until {timing.after} {removal}runs this commit healthily")
         if timing.needs_approval:
             conditions.append("for an approval")
         if conditions:

@@ -121,6 +121,22 @@ def test_override_passes_the_order_the_approval_and_the_freeze(tmp_path):
     assert report(fleet)["when"] == ["production gets its override without waiting."]
 
 
+def test_override_in_staging_holds_a_change_of_production(tmp_path):
+    fleet = create(tmp_path, after="staging")
+    good = release(fleet, "2", "shop")
+    configure(fleet, "staging", layers={"app/shop": {"overrides": {"staging": good}}})
+    fleet.commit()
+    release(fleet, "3", "shop", "search")
+
+    result = report(fleet)
+    assert result["when"] == [
+        "staging changes first.",
+        "production (app/search) waits until staging runs this commit healthily.",
+        "production (app/shop) waits until staging has no override and runs this commit healthily.",
+    ]
+    assert [each["layers"] for each in result["timings"] if each["held"]] == [["app/shop"]]
+
+
 @pytest.mark.parametrize(
     ("production", "changed", "is_noted"),
     [

@@ -105,6 +105,7 @@ def _timing(layer: _ChangedLayer, fleet_file: Callable[[str], Mapping[str, Any]]
     return replace(
         timing,
         after=_earlier_environment(layer.rollout),
+        is_held=any(_annotation(each, labels.AFTER_RELEASE) == releases.OVERRIDDEN for each in layer.rollout),
         needs_approval=releases.EVERY_RELEASE in approvals
         or (layer.starts_waiting and releases.FIRST_RELEASE in approvals),
         frozen=freezes.frozen_at(periods, now),
