@@ -331,3 +331,26 @@ def test_hand_written_gateway_that_cannot_work_is_reported():
         ("gateway-host-repeated", "Gateway", "blog"),
         ("gateway-port-missing", "Gateway", "shop"),
     ]
+
+
+def admitting(namespace):
+    peer = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}}}
+    spec = {"podSelector": {}, "ingress": [{"from": [peer]}]}
+    return manifest("networking.k8s.io/v1", "NetworkPolicy", "shop/admit", spec)
+
+
+@pytest.mark.parametrize(
+    ("policies", "blocking"),
+    [
+        ([], []),
+        (default_deny("shop"), ["AuthorizationPolicies", "NetworkPolicies"]),
+        ([admitting("blog")], ["NetworkPolicies"]),
+        ([*default_deny("shop"), admitting("istio-system")], ["AuthorizationPolicies"]),
+    ],
+)
+def test_policies_that_shut_out_a_hand_written_gateway_are_reported(policies, blocking):
+    app = RegionApp(REGION)
+    team(app, "shop", gateway("shop/own", HOST), virtual_service("shop/own", HOST, "own"), *policies)
+
+    problems = [each.problem for each in check(app) if each.rule == "gateway-backend-blocked"]
+    assert sorted(problem.split()[0] for problem in problems) == blocking

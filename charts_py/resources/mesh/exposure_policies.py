@@ -26,7 +26,7 @@ KINDS: Final = ("NetworkPolicy", "AuthorizationPolicy", *(kind.partition(".")[0]
 """The kinds that decide which policies an exposure needs."""
 
 
-class _Pods(NamedTuple):
+class ServedPods(NamedTuple):
     labels: Mapping[str, str]
     selector: Mapping[str, str]
     port: int | None
@@ -46,7 +46,7 @@ def manifests(
     if _is_isolated(objects, names.ISTIO_NAMESPACE, gateway_labels(region), "Egress"):
         result.append(_gateway_egress(region, exposure))
 
-    served = list(_served_pods(backend, objects))
+    served = list(served_pods(backend, objects))
     isolated = [each for each in served if _is_isolated(objects, exposure.namespace, each.labels, "Ingress")]
     if ingress is not None:
         isolated = served if ingress else []
@@ -56,7 +56,7 @@ def manifests(
         spec = {"podSelector": selector, "policyTypes": ["Ingress"], "ingress": [rule]}
         result.append(_policy("networking.k8s.io/v1", "NetworkPolicy", exposure.namespace, name, spec))
 
-    denying = [each for each in served if _denies_gateway(region, objects, exposure.namespace, each)]
+    denying = [each for each in served if denies_gateway(region, objects, exposure.namespace, each)]
     for name, selector in _selectors(exposure, backend, denying, served):
         # As for the API, the name of the gateway's ServiceAccount depends on how it was installed.
         allowed: dict[str, Any] = {"from": [{"source": {"namespaces": [names.ISTIO_NAMESPACE]}}]}
@@ -79,7 +79,7 @@ def _gateway_egress(region: Region, exposure: Exposure) -> Manifest:
     return policies.network_policy(name, namespace=names.ISTIO_NAMESPACE, component=COMPONENT, spec=spec)
 
 
-def _served_pods(backend: Backend, objects: Sequence[Manifest]) -> Iterator[_Pods]:
+def served_pods(backend: Backend, objects: Sequence[Manifest]) -> Iterator[ServedPods]:
     """Yield the pods of each workload behind the Service. An operator's pods are known by its selector."""
     if not backend.selector:
         return
@@ -98,13 +98,13 @@ def _served_pods(backend: Backend, objects: Sequence[Manifest]) -> Iterator[_Pod
             ports = [port for _, port in walk(template, "spec.containers[].ports[]")]
             named = next((port.get("containerPort") for port in ports if text(port, "name") == target), None)
             selector = {**backend.selector, **string_map(workload, "spec", "selector", "matchLabels")}
-            yield _Pods(pod_labels, selector, number or named)
+            yield ServedPods(pod_labels, selector, number or named)
     if not is_known:
-        yield _Pods(backend.selector, backend.selector, number)
+        yield ServedPods(backend.selector, backend.selector, number)
 
 
 def _selectors(
-    exposure: Exposure, backend: Backend, restricted: Sequence[_Pods], served: Sequence[_Pods]
+    exposure: Exposure, backend: Backend, restricted: Sequence[ServedPods], served: Sequence[ServedPods]
 ) -> Iterator[tuple[str, selectors.Selector]]:
     """Yield the name and selector of each policy. They must not select the Service's unrestricted pods."""
     if restricted and len(restricted) == len(served):
@@ -129,7 +129,7 @@ def _is_isolated(
     )
 
 
-def _denies_gateway(region: Region, objects: Sequence[Manifest], namespace: str, pods: _Pods) -> bool:
+def denies_gateway(region: Region, objects: Sequence[Manifest], namespace: str, pods: ServedPods) -> bool:
     """Return whether ALLOW policies apply to the pods, and none of them lets any gateway request pass.
 
     A rule that lets some pass, such as those with a valid JWT, is a decision that a wider rule would undo.

@@ -13,11 +13,11 @@ from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import mappings, number, string_map, text, value_at
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.review.connections.addresses import Address, addresses_in, own_addresses, uses_proxy
-from charts_py.review.connections.policies import Direction, Labels, Pods, Policies, Port
 from charts_py.review.model import BINDINGS, NETWORK_POLICY
 from charts_py.review.pod_index import POD_KINDS, PodIndex
 from charts_py.review.pod_references import references_to
 from charts_py.validation.checks.pods import PodTemplate
+from charts_py.validation.network_policies import Direction, Labels, Pods, Policies, Port
 
 DNS: Final = "DNS (UDP port 53)"
 API_SERVER: Final = "the API server"

@@ -13,7 +13,6 @@ from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import mapping, mappings, string_map, text
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.review.connections.needs import TUNNEL_PORTS, Block, Network, Route, target_port
-from charts_py.review.connections.policies import Labels, Pods
 from charts_py.validation.checks.pods import PodTemplate
 from charts_py.validation.checks.route_backends import (
     GATEWAY_ROUTES,
@@ -27,6 +26,7 @@ from charts_py.validation.checks.route_backends import (
     istio_gateways,
     parent_gateway,
 )
+from charts_py.validation.network_policies import Labels, Pods
 
 _CONTROLLER_NAMESPACES: Final = ("envoy-gateway-system", "traefik", "kong", "nginx-gateway", "kube-system")
 """The usual namespaces of the implementations whose proxies need not run beside the Gateway."""

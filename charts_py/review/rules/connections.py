@@ -14,7 +14,6 @@ from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.connections.addresses import own_addresses
 from charts_py.review.connections.needs import Block, ClosedPort, Need, Network
 from charts_py.review.connections.other_policies import UNANALYZED_KINDS, unanalyzed_policy
-from charts_py.review.connections.policies import Direction, may_allow
 from charts_py.review.connections.routes import routed_paths
 from charts_py.review.model import BINDINGS, NETWORK_POLICY, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
@@ -22,6 +21,7 @@ from charts_py.review.pod_references import references_to
 from charts_py.review.rule_registry import on_apply, on_prune
 from charts_py.validation.checks.pods import PodTemplate, pod_template
 from charts_py.validation.checks.route_backends import ISTIO_GATEWAY, LISTENER_SETS, ROUTE_KINDS
+from charts_py.validation.network_policies import Direction, may_allow
 
 _RELEVANT_FIELDS: Final = {
     NETWORK_POLICY: "spec",

@@ -16,7 +16,15 @@ from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD
 from charts_py.resources.argocd import rollout
 from charts_py.resources.prerequisites.externals import externals
-from charts_py.validation.checks import dns_owners, gateway_ports, patches, standbys, synced_objects, waivers
+from charts_py.validation.checks import (
+    dns_owners,
+    gateway_backends,
+    gateway_ports,
+    patches,
+    standbys,
+    synced_objects,
+    waivers,
+)
 from charts_py.validation.checks.argocd_view import ArgoView, ChartNamespaces, Files, index_directories
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.memo import Memo
@@ -161,6 +169,7 @@ _RULES_OF_OTHER_STEPS: Final = (
     *synced_objects.RULES,
     standbys.RULE,
     dns_owners.RULE,
+    gateway_backends.RULE,
     gateway_ports.RULE,
     *waivers.RULES,
 )
@@ -257,6 +266,7 @@ def run_region(
             memo,
             synced_by_argocd=region.synced_by_argocd,
         ),
+        *gateway_backends.findings(region, objects),
         *gateway_ports.findings(region, objects),
         *patches.patch_findings(region.path, region.patches, targets),
     ]
