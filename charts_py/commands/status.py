@@ -110,6 +110,7 @@ def run(arguments: argparse.Namespace) -> int:
             # The wrong cluster looks like a hub that was never connected.
             contexts.announce_hub(files.fleet, files.instance, kubectl)
             print_diagnostic("Check that this is the right cluster before you follow the advice below.")
+        warnings += _unchecked_policies(results)
         for warning in warnings:
             print_diagnostic(f"warning: {_line(warning)}")
         is_reliable = all(problem.name != checks.VALIDATING_POLICIES for problem in checks.failed(results))
@@ -186,16 +187,21 @@ def _warnings(files: HubFiles, results: list[Prerequisite], rollouts: list[Rollo
         command_warning(f"the hub's installation is incomplete: {each.name}: {each.found}", each.advice)
         for each in checks.failed(results)
     ]
-    for result in results:
-        if result.name == checks.VALIDATING_POLICIES and not result.known:
-            problem = f"could not check the hub's {result.name}: {result.found}"
-            warnings.append(command_warning(problem, result.advice))
     for rollout in rollouts:
         root = None if rollout.identity.environment else rollout.parent
         if root and not root.exists:
             problem, fix = f"the root Application {root.name} is missing", f"run `{files.command('connect')}`"
             warnings.append(command_warning(problem, fix, about=_application_id(files, root)))
     return warnings
+
+
+def _unchecked_policies(results: list[Prerequisite]) -> list[Finding]:
+    """A user who may only read Applications, such as an approver, gets this on the right cluster too."""
+    return [
+        command_warning(f"could not check the hub's {each.name}: {each.found}", each.advice)
+        for each in results
+        if each.name == checks.VALIDATING_POLICIES and not each.known
+    ]
 
 
 def _branch_warnings(files: HubFiles, rollouts: list[Rollout]) -> list[Finding]:

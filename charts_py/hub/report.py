@@ -105,6 +105,8 @@ def _remark(region: LiveApplication) -> str:
         return f"held by {', '.join(region.held_by)}"
     if region.desired_override or region.override:
         return "override"
+    if not region.exists:
+        return "not created yet"
     return "unreachable" if region.is_unreachable else ""
 
 

@@ -397,6 +397,17 @@ def test_status_needs_only_permission_to_list_applications(hub, fleet):
     hub.kubectl("create", "rolebinding", "ci", *ARGOCD, "--role=ci", "--serviceaccount=argocd:ci")
     result = json.loads(novacron_output(fleet, "status", "--context=ci", "--json"))
     assert any("could not check" in warning for warning in result["warnings"])
+    assert "the right cluster" in novacron(fleet, "status", "--context=ci").stderr
+
+    novacron_output(fleet, "connect", "--timeout=0", code=1)
+    hub.kubectl("apply", "-R", "-f", fleet.root / "argocd/applicationsets/add-ons")
+    for name in names(hub, APPLICATIONS):
+        report_as_healthy(hub, name, git(fleet.root, "rev-parse", "HEAD").strip())
+    novacron_output(fleet, "connect", "--timeout=0")
+    connected = novacron(fleet, "status", "--context=ci")
+    assert "could not check" in connected.stderr
+    assert "the right cluster" not in connected.stderr
+    assert "(not created yet)" in connected.stdout
 
 
 def test_status_waits_for_a_selected_layer_whose_application_does_not_exist_yet(hub, fleet):
