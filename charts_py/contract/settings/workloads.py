@@ -191,8 +191,8 @@ class Consensus:
     volume: Volume = setting("Data volume of each etcd member.", default_factory=Volume)
     store_limit: str = setting(
         "Size quota of the etcd database, including the last few minutes of key history. A full database "
-        "rejects writes. etcd is designed for at most 8Gi, and the volume must be three times as large as "
-        "the quota.",
+        "rejects writes. etcd is designed for at most 8Gi, and the volume must be at least three times as "
+        "large as the quota.",
         default=commands.KEY_STORE_LIMIT,
         pattern=QUANTITY,
     )

@@ -272,7 +272,7 @@ spec:
                   storeLimit:
                     type: string
                     pattern: ^[0-9]+(\.[0-9]{1,3})?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$
-                    description: Size quota of the etcd database, including the last few minutes of key history. A full database rejects writes. etcd is designed for at most 8Gi, and the volume must be three times as large as the quota.
+                    description: Size quota of the etcd database, including the last few minutes of key history. A full database rejects writes. etcd is designed for at most 8Gi, and the volume must be at least three times as large as the quota.
                     default: 2Gi
                   plainKeys:
                     type: boolean
