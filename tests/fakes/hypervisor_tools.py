@@ -13,6 +13,7 @@ import json
 import os
 import re
 import sys
+import time
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import quote, unquote
@@ -138,9 +139,19 @@ def qm(action: str, vmid: str, *arguments: str) -> None:
 
 
 def pvesh(*arguments: str) -> None:
-    _require(arguments == ("get", "/cluster/nextid"), f"no handler for {arguments}")
-    taken = _cluster_ids()
-    print(next(vmid for vmid in range(100, 101 + len(taken)) if str(vmid) not in taken))
+    match " ".join(arguments).split("/"):
+        case "get ", "cluster", "nextid":
+            taken = _cluster_ids()
+            print(next(vmid for vmid in range(100, 101 + len(taken)) if str(vmid) not in taken))
+        case "get ", "nodes", node, "qemu", vmid, "status", "current --output-format json":
+            if (_pve() / f"nodes/{node}/hangs").exists():
+                time.sleep(60)
+            path = _pve() / f"nodes/{node}/qemu-server/{vmid}.conf"
+            _require(path.exists(), f"Configuration file '{path}' does not exist")
+            status = "running" if path.with_suffix(".on").exists() else "stopped"
+            print(json.dumps({"status": status, "vmid": int(vmid)}, separators=(",", ":")))
+        case _:
+            sys.exit(f"no handler for {arguments}")
 
 
 def pvesm(*arguments: str) -> None:

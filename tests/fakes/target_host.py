@@ -146,6 +146,7 @@ def create_proxmox_node(root: Path, configurations: Path) -> None:
     node.parent.mkdir(parents=True)
     for link in (node, root / "etc/pve/qemu-server"):
         link.symlink_to(configurations)
+    (root / "etc/pve/.members").write_text('{\n"nodename": "local",\n"version": 0\n}\n')
 
 
 class TargetHost:
