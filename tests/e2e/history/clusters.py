@@ -167,7 +167,9 @@ def verdicts_by_key(root: Path, verdicts: Iterable[Object]) -> dict[Key, Object]
         assert identity, verdict["object"]
         if identity in optional:
             continue
-        is_on_hub = verdict["clusters"] == ["argocd"]
+        # The diff lists an add-on's Application under its region if the add-on has a risk there.
+        is_add_on = identity.kind == "Application" and not any(verdict["places"])
+        is_on_hub = is_add_on or verdict["clusters"] == ["argocd"]
         for cluster in [EAST.cluster] if is_on_hub else verdict["places"]:
             by_key[cluster, identity] = verdict
     return by_key

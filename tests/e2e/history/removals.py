@@ -135,7 +135,15 @@ def _force_replace_removed(testbed: Testbed) -> None:
     """the diff predicts that removing Force=true,Replace=true recreates a StatefulSet and its claim"""
     database = replace(_DATABASE, deletes_claims=True)
     forced = replace(database, sync_options="Force=true,Replace=true")
-    deployment = _deploy(testbed, _fleet(forced), _RELEASE_THAT_ALLOWS_FORCE)
+    deployment = _deploy(testbed, _fleet(), _RELEASE_THAT_ALLOWS_FORCE)
+    # Every sync recreates such a StatefulSet, and Argo CD can sync a new object twice.
+    risk = {"severity": "danger", "consequence": "every sync recreates it"}
+    places = _fleet().clusters
+    deployment.ledger.record_review([{"object": "StatefulSet shop/db", "places": places, "risks": [risk]}])
+    deployment.push_directly(_fleet(forced), testbed.code_of(_RELEASE_THAT_ALLOWS_FORCE))
+    deployment.sync()
+    deployment.ledger.lost.clear()
+
     _merge(deployment, _fleet(database))
     check_equal("the StatefulSet was recreated", True, "shop/db" in _lost(deployment))
 
