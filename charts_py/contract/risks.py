@@ -41,7 +41,7 @@ class RiskRule(StrEnum):
     ACCESS_MISSING = (
         "access-missing",
         WARNING,
-        "A new override runs a release that needs a database user or network access that the region lacks.",
+        "Because of an override, a team's release needs an account, a host or access that the region lacks.",
     )
     ACCESS_REVOKED = (
         "access-revoked",

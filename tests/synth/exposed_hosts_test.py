@@ -93,6 +93,19 @@ def test_removed_call_ends_the_route_at_once_and_keeps_the_host_until_the_cleanu
     assert ("warning", "access-missing") in fleet.risks()
 
 
+@pytest.mark.parametrize(("layers", "is_missing"), [(["core"], True), (["core", "app/shop"], False)])
+def test_new_path_is_missing_if_only_core_is_overridden(tmp_path, layers, is_missing):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
+    for layer in layers:
+        fleet.override(layer, "HEAD")
+    fleet.commit()
+
+    fleet.set_teams(shop=API_PATH)
+    fleet.commit()
+
+    assert (("warning", "access-missing") in fleet.risks()) == is_missing
+
+
 def test_route_that_returns_to_a_kept_claim_is_reported_as_an_exposure(tmp_path):
     fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
     for call in ("", EXPOSE):

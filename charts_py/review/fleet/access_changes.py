@@ -1,4 +1,4 @@
-"""Report whether a change keeps or revokes a team's access, and whether an override lacks access."""
+"""Report whether a change keeps or revokes a team's access, and whether an override leaves it missing."""
 
 from __future__ import annotations
 
@@ -62,6 +62,12 @@ class _Outcome(Enum):
         "make sure that no workload still needs them",
     )
     MISSING = Finding(RiskRule.ACCESS_MISSING, access_grants.MISSING_ACCESS, access_grants.RESTORE_ADVICE)
+    WITHHELD = Finding(
+        RiskRule.ACCESS_MISSING,
+        "the new release of {layer} needs access that the region does not get, because core is overridden or "
+        "held",
+        "remove the override of core first, or hold this layer there with novacron override --current",
+    )
 
 
 class _Change(NamedTuple):
@@ -86,6 +92,7 @@ def access_risks(
         *_revocations(destinations, in_git, synced),
         *_disabled_without_argocd(destinations, in_git.files),
         *_missing_for_overrides(root, destinations, synced.lookup),
+        *_withheld_by_core(destinations, in_git.files, synced.lookup),
     ]
     for environment, group in group_by(changes, lambda change: change.owner.environment).items():
         yield from (risk.in_file(f"fleet/{environment}.yaml") for risk in _risks(group))
@@ -156,6 +163,20 @@ def _missing_for_overrides(
         files = dict(zip(paths, read_at_commit(root, commit, paths), strict=True))
         for grant in access_grants.declared_grants(owner, files) - _in_force(lookup, owner.region):
             yield _Change(_Outcome.MISSING, owner, grant)
+
+
+def _withheld_by_core(
+    destinations: Destinations, files: Sequence[ChangedFile], lookup: ManifestLookup
+) -> Iterator[_Change]:
+    """A team's release does not wait for core, so its new route or Secret would not work."""
+    deployed = destinations.after.deployed
+    for owner, own_files in _by_owner(files).items():
+        is_core_pinned = deployed.directory_of(owner.record_path) in deployed.pinned
+        if is_core_pinned and f"{GENERATED}/{owner.region}/{owner.layer}" not in deployed.pinned:
+            contents = {file.path: file.new for file in own_files}
+            added = _difference(own_files).added & access_grants.declared_grants(owner, contents)
+            for grant in added - _in_force(lookup, owner.region):
+                yield _Change(_Outcome.WITHHELD, owner, grant)
 
 
 def _by_owner(files: Iterable[ChangedFile]) -> dict[Owner, list[ChangedFile]]:
