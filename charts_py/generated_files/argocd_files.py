@@ -12,7 +12,7 @@ from typing import Any, Final
 from charts_py.application_sets.generators import expand_application_set
 from charts_py.application_sets.templates import UnsupportedApplicationSetError
 from charts_py.contract import labels, names
-from charts_py.contract.accessors import mapping, text, value_at
+from charts_py.contract.accessors import mapping, text, texts, value_at
 from charts_py.contract.argocd import records
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.objects import annotation_values, is_skipped
@@ -60,6 +60,7 @@ def parse_deployed(files: Mapping[str, bytes]) -> Deployed:
         applications={key: value for each in parsed for key, value in each.applications.items()},
         add_ons={key: value for each in parsed for key, value in each.add_ons.items()},
         projects={key: value for each in parsed for key, value in each.projects.items()},
+        chart_repositories=frozenset(url for each in parsed for url in each.chart_repositories),
     )
 
 
@@ -67,11 +68,15 @@ def parse_deployed(files: Mapping[str, bytes]) -> Deployed:
 def _parse_file(path: str, content: bytes) -> Deployed:
     """Return what one file deploys. The result is cached, because versions share most files."""
     applications, add_ons, projects = {}, {}, {}
+    repositories: frozenset[str] = frozenset()
     instance = instance_of(path)
     for manifest in (argocd_objects(path, content) or {}).values():
         name = text(manifest, "metadata", "name")
         if manifest.get("kind") == "AppProject":
             projects[instance, name] = Grants.of_project(manifest)
+            if (instance, name) == (HUB, names.argocd_application(names.ADD_ONS)):
+                urls = texts(manifest, "spec", "sourceRepos")
+                repositories = frozenset(url for url in urls if "*" not in url)
             continue
         if manifest.get("kind") != "Application":
             continue
@@ -87,7 +92,9 @@ def _parse_file(path: str, content: bytes) -> Deployed:
         _, found, layer = text(manifest, "spec", "source", "path").rpartition(region)
         if found:
             applications[region + layer] = application
-    return Deployed(applications=applications, add_ons=add_ons, projects=projects)
+    return Deployed(
+        applications=applications, add_ons=add_ons, projects=projects, chart_repositories=repositories
+    )
 
 
 def argocd_objects(path: str, content: bytes | None) -> Mapping[ObjectId, Manifest] | None:

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from charts_py.contract import names
+from charts_py.contract.accessors import text
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import is_moved_copy, path_in_region
@@ -139,7 +140,14 @@ def _without_records(version: Version) -> Version:
         if not add_on.is_emptied:
             add_ons[name] = replace(add_on, handovers=frozenset())
 
-    needed = Deployed(applications=applications, add_ons=add_ons, projects=projects)
+    definitions = [each.definition.manifest for each in add_ons.values() if each.definition]
+    used = {text(each, "spec", "source", "repoURL") for each in definitions}
+    needed = Deployed(
+        applications=applications,
+        add_ons=add_ons,
+        projects=projects,
+        chart_repositories=deployed.chart_repositories & used,
+    )
     return replace(version, deployed=needed, paths=paths)
 
 

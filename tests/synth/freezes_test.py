@@ -19,8 +19,8 @@ IN_ROOT, IN_PARENT = "argocd/applicationsets/add-ons/lab/one.yaml", "argocd/roll
 RECORD = "argocd/rollouts/lab/add-ons/_record.yaml"
 
 
-def configure(fleet, **argocd):
-    data = yaml.safe_load(fleet_file(regions=["one"], addOns={"certManager": {}}))
+def configure(fleet, cert_manager=None, **argocd):
+    data = yaml.safe_load(fleet_file(regions=["one"], addOns={"certManager": cert_manager or {}}))
     data["argocd"] |= argocd
     fleet.write("fleet/lab.yaml", yaml.safe_dump(data))
 
@@ -84,3 +84,19 @@ def test_freeze_pins_a_single_region_and_hands_its_add_ons_to_their_own_parent(f
     novacron_output(fleet, "synth", "--check")
     assert (fleet.root / IN_PARENT).exists()
     assert not (fleet.root / IN_ROOT).exists()
+
+
+@pytest.mark.slow
+def test_project_allows_the_former_repository_of_a_frozen_add_on_until_the_cleanup(fleet):
+    def commit(repository, *options):
+        configure(fleet, {"repository": repository}, freezes=[HOLIDAY])
+        fleet.commit(*options)
+        (file,) = fleet.root.glob("argocd/applicationsets/add-ons/AppProject*_novacron-add-ons.yaml")
+        return {old, new} & set(yaml.safe_load(file.read_text())["spec"]["sourceRepos"])
+
+    old, new = "https://old.example/charts", "https://new.example/charts"
+    assert commit(old) == {old}
+    assert commit(new) == {old, new}
+    fleet.write("README.md", "A later commit keeps the record.")
+    assert commit(new) == {old, new}
+    assert commit(new, "--forget-removed") == {new}

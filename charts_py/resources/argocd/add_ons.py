@@ -260,6 +260,9 @@ def charts_project(
         repositories |= {chart.repository for chart in installed}
         if removed and argocd.repo_url:
             repositories.add(argocd.repo_url)
+        # A freeze keeps the Applications, but not this project, and Argo CD would stop healing them.
+        if deployed.has_add_on_parent(region.environment):
+            repositories |= deployed.chart_repositories
 
         charts = (*installed, *removed)
         for chart in charts:

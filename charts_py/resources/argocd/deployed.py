@@ -74,6 +74,8 @@ class Deployed:
     """By name."""
     projects: Mapping[tuple[str, str], Grants] = field(default_factory=dict)
     """By Argo CD instance and name."""
+    chart_repositories: frozenset[str] = frozenset()
+    """The repositories that the hub's project of the add-ons allows."""
 
     def directory_of(self, path: str) -> str | None:
         """Return the directory of the Application that syncs a generated file, or None if there is none."""
@@ -140,14 +142,18 @@ def combined(versions: Iterable[Deployed]) -> Deployed:
     applications: dict[str, DeployedApplication] = {}
     add_ons: dict[str, DeployedApplication] = {}
     projects: dict[tuple[str, str], Grants] = {}
+    repositories: frozenset[str] = frozenset()
     for version in versions:
+        repositories |= version.chart_repositories
         for directory, application in version.applications.items():
             applications[directory] = _latest(applications.get(directory), application)
         for name, add_on in version.add_ons.items():
             add_ons[name] = _latest(add_ons.get(name), add_on)
         for key, grants in version.projects.items():
             projects[key] = projects.get(key, Grants()) | grants
-    return Deployed(applications=applications, add_ons=add_ons, projects=projects)
+    return Deployed(
+        applications=applications, add_ons=add_ons, projects=projects, chart_repositories=repositories
+    )
 
 
 def _latest(earlier: DeployedApplication | None, later: DeployedApplication) -> DeployedApplication:
