@@ -20,7 +20,8 @@ from charts_py.causes.changed_configurations import changed_configurations
 from charts_py.causes.fleet_versions import FleetVersions
 from charts_py.causes.manifest_causes import ManifestCauses
 from charts_py.causes.setting_changes import ABSENT, SettingChange
-from charts_py.contract import path_checks
+from charts_py.contract import labels, path_checks
+from charts_py.contract.accessors import text
 from charts_py.contract.finding import Cause, unique_causes
 from charts_py.contract.grouping import group_by
 from charts_py.contract.repository import (
@@ -77,6 +78,27 @@ class _Occurrence:
 def _occurrences(verdict: Verdict) -> list[_Occurrence]:
     places = zip(verdict.clusters, verdict.files, strict=True)
     return [_Occurrence(verdict, cluster, file) for cluster, file in places if cluster != ARGOCD]
+
+
+def _with_gateway_causes(verdicts: Sequence[Verdict]) -> list[Verdict]:
+    """Pass the causes of added and removed Gateways on to the load balancer that follows them."""
+    gateways = [each for each in verdicts if each.object.kind == "Gateway" and not each.changes]
+    if not gateways:
+        return list(verdicts)
+
+    # Imported here, because most changes have no Gateway.
+    from charts_py.resources.mesh.ingress import has_load_balancer
+
+    result = []
+    for verdict in verdicts:
+        causes = list(verdict.causes)
+        if verdict.changes and has_load_balancer(verdict.old) != has_load_balancer(verdict.new):
+            environment = text(verdict.new, "metadata", "labels", labels.ENVIRONMENT)
+            for gateway in gateways:
+                if any(each.environment == environment for each in _occurrences(gateway)):
+                    causes += gateway.causes
+        result.append(replace(verdict, causes=unique_causes(causes)))
+    return result
 
 
 class _UserObjects:
@@ -166,6 +188,7 @@ class Sources:
             and all(each.built_in for each in verdicts)
         )
         traced = self._with_indirect_causes(self._with_region_causes(verdicts, is_simple=is_simple))
+        traced = _with_gateway_causes(traced)
         user_objects = _UserObjects(traced)
         return [
             replace(
@@ -352,7 +375,7 @@ class Sources:
         fleets = [self._fleet(name) for name in names if name in segments or not segments & environments]
         is_in_app_layer = bool(segments & {"app", "novacron-app"})
 
-        causes: list[Cause | str] = []
+        causes: list[Cause | str] = list(verdict.causes)
         for fleet in fleets:
             causes += self._fleet_causes(
                 verdict, fleet, ARGOCD, verdict.files[0], is_simple=is_simple and len(names) == 1

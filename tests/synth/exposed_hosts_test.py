@@ -65,7 +65,10 @@ def test_first_host_gets_the_load_balancer_and_one_risk_and_the_team_gains_no_na
     assert [each["namespace"] for each in fleet.read(project)["spec"]["destinations"]] == ["shop"]
     assert gateway_service(fleet) == PUBLIC
     assert fleet.risks() == [EXPOSED]
-    assert f"https://{HOST}/ exposes port 80 of Service shop/web" in str(fleet.report())
+    report = fleet.report()
+    assert f"https://{HOST}/ exposes port 80 of Service shop/web" in str(report)
+    (balancer,) = (each for each in report["verdicts"] if each["object"].endswith("-istio-gateway"))
+    assert {cause.partition(":")[0] for cause in balancer["causes"]} == {"fleet/app/main.py"}
 
 
 def test_dns_settings_that_only_the_app_uses_get_no_warning(tmp_path):
