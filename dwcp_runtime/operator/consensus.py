@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from charts_py.contract import labels, names
+from charts_py.contract.manifest import Manifest
 from dwcp_runtime.consensus_client.status import ClusterStatus
 from dwcp_runtime.operator.caches import Caches, all_synced, single_object
 from dwcp_runtime.operator.decisions import etcd_cluster_record, issued_secrets
@@ -67,6 +68,8 @@ class ConsensusReconciler:
 
     async def run(self) -> float:
         """Poll the agents, take one scaling or update step, and return the seconds until the next run."""
+        # Read them before the poll. With an older report's epoch, restored volumes would count as empty.
+        pvcs = list(self._caches.pvcs.objects.values())
         try:
             requeue_after = await self._scale()
         except PodError:
@@ -74,7 +77,7 @@ class ConsensusReconciler:
             await self._update_pods()
             raise
         await self._update_pods()
-        await self._update_etcd_record()
+        await self._update_etcd_record(pvcs)
         return min(requeue_after, BUSY_INTERVAL_SECONDS) if self.update_wait else requeue_after
 
     async def _update_pods(self) -> None:
@@ -132,7 +135,7 @@ class ConsensusReconciler:
         )
         return IDLE_INTERVAL_SECONDS if settled and reports else BUSY_INTERVAL_SECONDS
 
-    async def _update_etcd_record(self) -> None:
+    async def _update_etcd_record(self, pvcs: list[Manifest]) -> None:
         """Update the record of the etcd cluster's volumes.
 
         An administrator accepts the running cluster as the right one by deleting the ConfigMap.
@@ -144,7 +147,7 @@ class ConsensusReconciler:
         if config_map is not None and not issued_secrets.is_managed_by_operator(config_map["metadata"]):
             return
         current, previous = (
-            etcd_cluster_record.running_cluster(self.reports or (), caches.pvcs.objects.values()),
+            etcd_cluster_record.running_cluster(self.reports or (), pvcs),
             self.etcd_record,
         )
         if current is None or (updated := etcd_cluster_record.updated_record(previous, current)) == previous:

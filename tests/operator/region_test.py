@@ -147,9 +147,16 @@ async def test_reinitialized_etcd_cluster_is_reported_until_accepted_or_restored
 
         await fake.lose_volumes()
         await until(lambda: fake.condition("Ready") == ("True", "FoundedAnew"))
+
         # Restore as the runbook does: delete all volumes, and start the next epoch from a snapshot.
-        fake.etcd.epoch = 2
-        await fake.lose_volumes()
+        # It happens while the operator still has the reports of the first epoch.
+        async def restore_after_the_poll(reconciler):
+            if fake.etcd.epoch == 1:
+                fake.etcd.epoch = 2
+                await fake.lose_volumes()
+                await until(lambda: "pvc-4" in str(reconciler._caches.pvcs.objects))
+
+        monkeypatch.setattr(consensus.ConsensusReconciler, "_update_pods", restore_after_the_poll)
         await until(lambda: fake.condition("Ready") == ("True", "AllReady"))
 
 
