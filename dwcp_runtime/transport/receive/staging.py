@@ -313,16 +313,15 @@ class Staging:
             )
 
     def _write(self, index: int, data: memoryview) -> None:
-        if self.target.quota is not None:
-            self.target.quota.charge(len(data))
-        in_hole = self._fresh and self.block_map.next_stored(index, index + 1) > index
-        self.block_map.begin_overwrite(index)
-        offset = index * self.request.block_size
-        write = write_sparse if in_hole else write_all
-        if self._fragmentation is not None and not self._fragmentation.should_rewrite(offset, len(data)):
-            write = write_changed_pages
-        with self._write_lock:
-            write(self._file, data, offset)
+        with self.target.charge(len(data)):
+            in_hole = self._fresh and self.block_map.next_stored(index, index + 1) > index
+            self.block_map.begin_overwrite(index)
+            offset = index * self.request.block_size
+            write = write_sparse if in_hole else write_all
+            if self._fragmentation is not None and not self._fragmentation.should_rewrite(offset, len(data)):
+                write = write_changed_pages
+            with self._write_lock:
+                write(self._file, data, offset)
 
     def _next_data_block(self, index: int, end: int) -> int:
         """Return the first block from `index` that may contain nonzero data, or `end` if there is none."""

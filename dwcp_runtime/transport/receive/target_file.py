@@ -15,7 +15,7 @@ from __future__ import annotations
 import os
 import stat
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import Final, Protocol
 
@@ -59,8 +59,8 @@ class SpaceQuota(Protocol):
     def require(self, count: int) -> None:
         """Raise DwcpError with the code `no-space` unless `count` more bytes fit."""
 
-    def charge(self, count: int) -> None:
-        """Like `require`, for bytes that are about to be written."""
+    def charge(self, count: int) -> AbstractContextManager[None]:
+        """Like `require`, for bytes that are written inside the returned context."""
 
 
 class TargetFile:
@@ -147,6 +147,10 @@ class TargetFile:
 
     def _bad_name_error(self, reason: str) -> DwcpError:
         return DwcpError(ErrorCode.BAD_NAME, f"{self._name}: {reason}")
+
+    def charge(self, count: int) -> AbstractContextManager[None]:
+        """Count the bytes that are written inside the returned context against the quota, if there is one."""
+        return nullcontext() if self.quota is None else self.quota.charge(count)
 
     def check_mount(self, stage_dir: Path) -> None:
         """Refuse a destination on another mount before data is sent, because a rename cannot cross it."""

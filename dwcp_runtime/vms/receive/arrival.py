@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import Sequence
-from contextlib import ExitStack, suppress
+from contextlib import AbstractContextManager, ExitStack, suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -236,9 +236,7 @@ class _DiskTarget(TargetFile):
             return OpenedStage(file=source, block_map=block_map, inherits=True, published=True)
         with os.fdopen(source, "rb"), open_descriptor(stage.part, os.O_RDWR | os.O_CREAT | os.O_EXCL) as file:
             try:
-                digests = inherit(
-                    previous, source, file, partial(self._before_copy, stage), verify=is_suspect
-                )
+                digests = inherit(previous, source, file, partial(self._copying, stage), verify=is_suspect)
                 self._report_damage(digests, previous.block_size)
                 os.ftruncate(file, stage.identity.size)
             except BaseException:
@@ -248,10 +246,9 @@ class _DiskTarget(TargetFile):
             block_map.inherit(digests, size=previous.size)
             return OpenedStage(file=file, block_map=block_map, inherits=True)
 
-    def _before_copy(self, stage: StageFiles, index: int) -> None:
+    def _copying(self, stage: StageFiles, index: int) -> AbstractContextManager[None]:
         stage.on_progress(index)
-        if self.quota is not None:
-            self.quota.charge(stage.identity.block_size)
+        return self.charge(stage.identity.block_size)
 
     def _link(self, previous: PreviousDisk, stage: StageFiles) -> bool:
         """Make `previous` the disk of the next recovery point without copying it.
@@ -299,9 +296,7 @@ class _DiskTarget(TargetFile):
 
     def publish(self, part: Path, file: int, mode: int, journal: Journal, digests: DigestTable) -> None:
         """Move the disk and its digest file into place. A crash never leaves digests of different content."""
-        if self.quota is not None:
-            self.quota.charge(digests.count * DIGEST_BYTES)
-        with self._lock():
+        with self.charge(digests.count * DIGEST_BYTES), self._lock():
             temporary = self._digests_path.with_name(f".{self._digests_path.name}.new")
             temporary.parent.mkdir(mode=0o755, exist_ok=True)
             sync_directory(temporary.parent.parent)

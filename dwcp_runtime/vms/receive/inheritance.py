@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from pathlib import Path
 
 from dwcp_runtime.encoding.block_digest import digest, zero_digest
@@ -32,7 +32,7 @@ def inherit(
     previous: PreviousDisk,
     source: int,
     file: int,
-    on_progress: Callable[[int], None],
+    copying: Callable[[int], AbstractContextManager[None]],
     *,
     verify: bool = False,
 ) -> DigestTable:
@@ -41,7 +41,7 @@ def inherit(
     Clones the disk if the file system can. Otherwise copies each block that matches its digest.
 
     Args:
-        on_progress: Called with the number of each copied block. An exception from it stops the copy.
+        copying: Returns the context in which a numbered block is copied. An exception from it stops the copy.
         verify: Also check the blocks of a clone, because `previous` may be damaged.
 
     Returns:
@@ -62,15 +62,14 @@ def inherit(
     require_space(file, min(os.fstat(source).st_blocks * 512, data_blocks * previous.block_size))
     digests, buffer, damaged = previous.digests.copy(), page_buffer(previous.block_size), 0
     for index in _blocks_outside(zero_runs, digests.count):
-        on_progress(index)
         offset = index * previous.block_size
         content = buffer[: min(previous.block_size, previous.size - offset)]
-        is_intact = _read(file if is_clone else source, offset, content) and digest(content) == digests.get(
-            index
-        )
-        if is_intact and not is_clone:
-            write_sparse(file, content, offset)
-        elif not is_intact:
+        with copying(index):
+            is_readable = _read(file if is_clone else source, offset, content)
+            is_intact = is_readable and digest(content) == digests.get(index)
+            if is_intact and not is_clone:
+                write_sparse(file, content, offset)
+        if not is_intact:
             digests.fill(index, 1, UNKNOWN)
             damaged += 1
             if is_clone:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import threading
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
@@ -38,6 +40,8 @@ class GroupQuota:
         self._hosts = hosts
         self._lock = threading.RLock()
         self._used = 0
+        self._unwritten = 0
+        """The bytes of the writes in progress, which a measurement may not find yet."""
         self._measured_at: float | None = None
         self._usage_by_vm: dict[str, VmUsage] = {}
         self._stages_by_vm: dict[str, dict[Path, str]] = {}
@@ -55,7 +59,7 @@ class GroupQuota:
                 self._measured_at is None or time.monotonic() - self._measured_at > _MEASURE_INTERVAL_SECONDS
             )
             if is_stale or self._used + count > self.limit:
-                self._used, self._measured_at = self._measure(), time.monotonic()
+                self._used, self._measured_at = self._measure() + self._unwritten, time.monotonic()
             if self._used + count > self.limit:
                 raise DwcpError(
                     ErrorCode.NO_SPACE,
@@ -64,10 +68,17 @@ class GroupQuota:
                     "delete recovery points or raise the quota",
                 )
 
-    def charge(self, count: int) -> None:
+    @contextmanager
+    def charge(self, count: int) -> Iterator[None]:
         with self._lock:
             self.require(count)
             self._used += count
+            self._unwritten += count
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._unwritten -= count
 
     def _measure(self) -> int:
         usage_by_vm, reflinks = {}, has_reflinks(self._store_dir)
