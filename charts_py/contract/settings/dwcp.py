@@ -252,7 +252,7 @@ class History:
     )
     keep_daily: int | None = optional(
         "Number of daily recovery points to retain per VM. The first recovery point of each day is kept.",
-        "7. Without reflinks (XFS, Btrfs), these count towards the host's `--keep`",
+        "7. On a file system without reflinks, such as ext4, these count towards the host's `--keep`",
         minimum=0,
         maximum=10_000,
     )
@@ -264,7 +264,7 @@ class History:
     )
     min_age_hours: int | None = optional(
         "Hours for which every recovery point is retained, whatever its host requests. Without reflinks "
-        "(XFS, Btrfs), each of these recovery points is a full copy of the disks that changed.",
+        "(as on ext4), each of these recovery points is a full copy of the disks that changed.",
         "0. `novacron init` sets 24 on a cloud",
         minimum=0,
         maximum=MAX_MIN_AGE_HOURS,

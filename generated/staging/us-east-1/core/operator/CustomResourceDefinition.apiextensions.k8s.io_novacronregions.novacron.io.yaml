@@ -546,7 +546,7 @@ spec:
                         type: integer
                         minimum: 0
                         maximum: 8784
-                        description: Hours for which every recovery point is retained, whatever its host requests. Without reflinks (XFS, Btrfs), each of these recovery points is a full copy of the disks that changed.
+                        description: Hours for which every recovery point is retained, whatever its host requests. Without reflinks (as on ext4), each of these recovery points is a full copy of the disks that changed.
                     default:
                       keepHourly: 0
                       keepWeekly: 0
