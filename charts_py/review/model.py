@@ -90,6 +90,9 @@ ROLES: Final = ("ClusterRole.rbac.authorization.k8s.io", "Role.rbac.authorizatio
 BINDINGS: Final = ("RoleBinding.rbac.authorization.k8s.io", "ClusterRoleBinding.rbac.authorization.k8s.io")
 _KINDS_WITH_VOLUMES: Final = ("PersistentVolumeClaim", "StatefulSet.apps", POSTGRESQL, REDIS)
 
+AFTER_OVERRIDE: Final = "after the override is removed, "
+"""Starts the problem of a risk whose change is only in Git so far."""
+
 _NOT_CONFIGURATION: Final = ("ConfigMap", CRD, "Secret")
 """Kinds in which a field named `image` or `hostPath` does not configure a pod."""
 

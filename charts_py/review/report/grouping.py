@@ -16,7 +16,7 @@ from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import qualified_kind
 from charts_py.contract.program.wording import pluralize
 from charts_py.inputs.redactor import PLACEHOLDER
-from charts_py.review.model import Effect, Report, Verdict
+from charts_py.review.model import AFTER_OVERRIDE, Effect, Report, Verdict
 from charts_py.review.redact import with_old_placeholders
 from charts_py.review.renames import find_renames
 from charts_py.review.report import descriptions
@@ -210,12 +210,19 @@ def risks(verdicts: Iterable[Verdict], *, full: bool) -> dict[Finding, list[Verd
     pairs = ((risk, verdict) for verdict in verdicts for risk in verdict.risks)
     groups = {}
     for group in group_by(pairs, lambda pair: key(pair[0])).values():
-        problems = list(dict.fromkeys(risk.problem for risk, _ in group))
+        problems = _distinct_problems(risk for risk, _ in group)
         shown = problems[:_MAX_NOTICES_SHOWN]
         if omitted := problems[_MAX_NOTICES_SHOWN:]:
             shown.append(f"the full report has {pluralize(len(omitted), 'similar notice')}")
         groups[replace(group[0][0], problem="; ".join(shown))] = [verdict for _, verdict in group]
     return dict(sorted(groups.items(), key=lambda item: item[0].severity, reverse=True))
+
+
+def _distinct_problems(risks: Iterable[Finding]) -> list[str]:
+    """Return each problem once, even if some regions only get it after an override."""
+    problems = dict.fromkeys(risk.problem for risk in risks)
+    repeated = {f"{AFTER_OVERRIDE}{problem}" for problem in problems}
+    return [problem for problem in problems if problem not in repeated]
 
 
 def effects_by_region(verdicts: Iterable[Verdict]) -> list[tuple[list[str], Counter[Effect]]]:

@@ -1,10 +1,14 @@
 """The report pairs renamed objects and summarizes routine changes, and JSON keeps everything."""
 
+from dataclasses import replace
+
 import pytest
 
+from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.risks import RiskRule
 from charts_py.generated_files.destinations import Destinations, Revision
 from charts_py.review import renames
-from charts_py.review.model import Report
+from charts_py.review.model import AFTER_OVERRIDE, Report
 from charts_py.review.report.console import console_lines
 from charts_py.review.report.formats import to_json
 from charts_py.review.report.github_comment import markdown
@@ -157,3 +161,20 @@ def test_few_built_in_objects_are_named(render):
     assert "2 built-in objects" in text
     assert "ConfigMap shop/a" in text
     assert "ConfigMap shop/b" in text
+
+
+@pytest.mark.parametrize("render", [terminal, markdown])
+@pytest.mark.parametrize("prefixes", [("", AFTER_OVERRIDE), (AFTER_OVERRIDE, ""), (AFTER_OVERRIDE,)])
+def test_accepted_risk_has_its_sentence_once_if_a_region_is_overridden(render, prefixes):
+    problem = "its volumes are deleted with it"
+    accepted = Finding(RiskRule.DATA_DELETED, problem, "accepted: intended", severity=Severity.NOTICE)
+    (removal,) = verdicts([config_map("blog")], [])
+    regional = [
+        replace(removal, clusters=(f"lab/r{index}",), risks=(replace(accepted, problem=prefix + problem),))
+        for index, prefix in enumerate(prefixes)
+    ]
+
+    (line,) = (each for each in render(Report(verdicts=regional)).lower().splitlines() if "accepted" in each)
+
+    assert line.count(problem) == 1
+    assert (AFTER_OVERRIDE in line) == ("" not in prefixes)

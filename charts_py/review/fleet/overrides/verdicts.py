@@ -16,7 +16,7 @@ from charts_py.contract.grouping import group_by
 from charts_py.contract.risks import RiskRule
 from charts_py.review.fleet.overrides.commits import Transition
 from charts_py.review.fleet.overrides.messages import kept_detail
-from charts_py.review.model import Effect, Verdict
+from charts_py.review.model import AFTER_OVERRIDE, Effect, Verdict
 
 _Key = TypeVar("_Key")
 
@@ -80,4 +80,4 @@ def _risks_after_override(verdict: Verdict) -> Iterator[Finding]:
         # "Not applied" replaces this effect, so only a risk can still report the refusal.
         risks.insert(0, Finding(RiskRule.OBJECT_REFUSED, "the API server refuses the update", verdict.detail))
     for risk in risks:
-        yield replace(risk, problem=f"after the override is removed, {risk.problem}")
+        yield replace(risk, problem=f"{AFTER_OVERRIDE}{risk.problem}")
