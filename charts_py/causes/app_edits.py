@@ -1,6 +1,8 @@
 """Find the edits of the user's app that explain a changed object, without running the app.
 
-An edited line explains a changed field if both gain or lose the same word, such as an image tag.
+An edited line explains a changed field if both gain or lose the same word, such as an image tag. The name
+of an added or removed object has few words, and all teams' calls share most of them. A line that belongs only
+to other charts is therefore not its cause.
 """
 
 from __future__ import annotations
@@ -13,13 +15,15 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final
 
+from charts_py.causes.line_context import normalized
 from charts_py.causes.line_edits import LineEdit, SourceText, line_edits, words
 from charts_py.causes.setting_changes import ABSENT, SettingChange
-from charts_py.contract import labels
+from charts_py.contract import labels, path_checks
 from charts_py.contract.finding import Cause
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.repository import APP
+from charts_py.contract.names import APP_PART
+from charts_py.contract.repository import APP, GENERATED
 from charts_py.inputs.git import read_file
 from charts_py.review.model import Verdict
 
@@ -28,6 +32,7 @@ _NOT_AN_APP_INPUT: Final = re.compile(
     r"fleet/[^/]+$|fleet/(manifests|images)/|(charts_py|docs|schemas|tests)/|\.|.*\.md$|.*/__pycache__/"
     r"|.*/test_[^/]*\.py$"
 )
+_CHART_FILE: Final = re.compile(rf"{GENERATED}/[^/]+/[^/]+/(?:core/)?{APP_PART}/([^/]+)/")
 _MAX_LINES_PER_FILE: Final = 3
 """If more lines of one file are equally likely, only the file is named."""
 
@@ -42,6 +47,8 @@ class ChangedWords:
     """The last key of the field, or the kind of the whole object."""
     gained: set[str]
     lost: set[str]
+    charts: frozenset[str] = frozenset()
+    """The charts of an object that is added or removed."""
 
     def matches(self, edit: SettingChange) -> bool:
         """Return whether a fleet setting gains or loses one of the same words."""
@@ -52,10 +59,11 @@ class ChangedWords:
 
 def changed_words(verdict: Verdict) -> Iterator[ChangedWords]:
     identity = verdict.object
-    if verdict.old is None:
-        yield ChangedWords(field="", key=identity.kind, gained=words(identity.name), lost=set())
-    elif verdict.new is None:
-        yield ChangedWords(field="", key=identity.kind, gained=set(), lost=words(identity.name))
+    if verdict.old is None or verdict.new is None:
+        name = words(identity.name)
+        gained, lost = (name, set[str]()) if verdict.old is None else (set[str](), name)
+        charts = frozenset(match[1] for match in map(_CHART_FILE.match, verdict.files) if match)
+        yield ChangedWords(field="", key=identity.kind, gained=gained, lost=lost, charts=charts)
 
     for change in verdict.changes:
         key = next((step for step in reversed(change.steps) if isinstance(step, str)), "")
@@ -64,6 +72,10 @@ def changed_words(verdict: Verdict) -> Iterator[ChangedWords]:
         old = words(change.old)
         new = words(change.new)
         yield ChangedWords(field=change.path, key=key, gained=new - old, lost=old - new)
+
+
+def _is_of(edit: LineEdit, charts: Iterable[str]) -> bool:
+    return any(normalized(chart) in edit.context for chart in charts)
 
 
 class AppEdits:
@@ -105,19 +117,23 @@ class AppEdits:
         candidates: dict[LineEdit, None] = {}
         for word in sorted(change.gained | change.lost):
             for edit in self._edits_by_word.get(word, ()):
-                if edit.gained & change.gained or edit.lost & change.lost:
+                is_match = edit.gained & change.gained or edit.lost & change.lost
+                if is_match and not self._is_of_other_charts(edit, change.charts):
                     candidates[edit] = None
         if not candidates:
             return []
 
         key = words(change.key)
         names = words([identity.name, identity.namespace])
+        chart_words = words(list(change.charts))
 
         def evidence(edit: LineEdit) -> list[int]:
             """Count the shared words, strongest first. Two teams often make the same edit."""
+            # A call yields names with the name of its chart, even if only a variable stands for that.
+            implied = chart_words if _is_of(edit, change.charts) else set()
             return [
-                len(edit.gained & change.gained),
-                len(edit.lost & change.lost),
+                len((edit.gained | implied) & change.gained),
+                len((edit.lost | implied) & change.lost),
                 len(edit.statement_words & key),
                 len(edit.statement_words & names),
                 len(edit.source.words & names),
@@ -125,6 +141,14 @@ class AppEdits:
 
         strongest = max(map(evidence, candidates))
         return [edit for edit in candidates if evidence(edit) == strongest]
+
+    def _is_of_other_charts(self, edit: LineEdit, charts: frozenset[str]) -> bool:
+        return bool(charts) and not _is_of(edit, charts) and _is_of(edit, self._charts)
+
+    @cached_property
+    def _charts(self) -> set[str]:
+        directories = path_checks.glob(self._root, f"{GENERATED}/*/*/{APP_PART}/*")
+        return {directory.name for directory in directories}
 
     def _by_file(self, edits: Iterable[LineEdit], field: str) -> list[Cause | str]:
         causes = []

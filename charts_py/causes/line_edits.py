@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import ast
 import contextlib
 import io
 import re
 import tokenize
+import warnings
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
+from pathlib import PurePosixPath
 from typing import Any, Final
 
+from charts_py.causes.line_context import context_by_line, normalized
 from charts_py.contract.accessors import descendants
 from charts_py.contract.text_encoding import decode
 from charts_py.review.line_matcher import LineMatcher
@@ -58,6 +62,17 @@ class SourceText:
         return self.lines[statement.start : statement.stop]
 
     @cached_property
+    def contexts(self) -> dict[int, set[str]]:
+        """The result of `context_by_line`. It is empty unless the file is valid Python."""
+        if not self.path.endswith(".py"):
+            return {}
+        try:
+            with warnings.catch_warnings(action="ignore"):
+                return context_by_line(ast.parse("\n".join(self.lines)))
+        except (SyntaxError, ValueError, RecursionError, MemoryError):
+            return {}
+
+    @cached_property
     def words(self) -> set[str]:
         return words([self.path, self.lines])
 
@@ -76,6 +91,13 @@ class LineEdit:
     @cached_property
     def statement_words(self) -> set[str]:
         return words(self.source.statement_at(self.index))
+
+    @cached_property
+    def context(self) -> set[str]:
+        """The names that can tell whose line it is, including those in its file's path."""
+        path = PurePosixPath(self.source.path.removeprefix("fleet/").removeprefix("app/"))
+        in_path = map(normalized, (*path.parent.parts, path.stem))
+        return {*in_path, *self.source.contexts.get(self.index, ())}
 
 
 def line_edits(old: SourceText, new: SourceText) -> Iterator[LineEdit]:
