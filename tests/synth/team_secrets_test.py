@@ -6,6 +6,7 @@ import pytest
 import yaml
 
 from charts_py.contract.accessors import text, value_at
+from charts_py.contract.labels import SYNC_OPTIONS
 from tests.fakes.granted_fleet import GrantedFleet
 from tests.fakes.team_fleet import deployment, namespace
 from tests.in_process_cli import novacron_output
@@ -129,3 +130,15 @@ def test_password_that_the_cluster_generates_is_not_listed(tmp_path):
     write_app(fleet, SECRET, "app.core.postgresql.add_database(web)", "app.core.redis.add_user(web)")
     fleet.commit()
     assert [name for name in listed(fleet, "one") if not name.startswith("novacron-")] == ["secrets-payments"]
+
+
+def test_release_prunes_its_previous_secret_only_when_it_is_healthy(tmp_path):
+    fleet = GrantedFleet.with_calls(tmp_path)
+    write_app(fleet, SECRET, 'app.core.postgresql.add_database(web, env={"DB": "uri"})')
+    fleet.commit()
+
+    for name in ("secrets-payments", "postgresql-app"):
+        objects = [fleet.read(file) for file in tmp_path.glob(f"generated/lab/one/app/shop/*_{name}.yaml")]
+        options = {each["kind"]: text(each, "metadata", "annotations", SYNC_OPTIONS) for each in objects}
+        assert options.keys() == {"ExternalSecret", "SecretStore", "ServiceAccount"}
+        assert all("PruneLast=true" in each.split(",") for each in options.values())

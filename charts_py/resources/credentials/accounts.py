@@ -8,7 +8,8 @@ from functools import partial
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract import labels, names
-from charts_py.contract.accessors import mapping
+from charts_py.contract.accessors import mapping, text
+from charts_py.contract.deletion_protection import with_annotation
 from charts_py.contract.manifest import Manifest, ObjectId, object_id
 from charts_py.contract.schema.patterns import DNS_LABEL
 from charts_py.contract.schema.setting import matches
@@ -133,7 +134,16 @@ def team_secret(account: Account, source: Mapping[str, Any], template: Mapping[s
     """Return the ExternalSecret in the team's namespace. It reads through the SecretStore of `reader`."""
     store = {"kind": "SecretStore", "name": account.secret_name}
     fields = {"refreshInterval": REFRESH_INTERVAL, "secretStoreRef": store, **source}
-    return external_secret(account.secret_name, account.namespace, fields, template)
+    return _pruned_last(external_secret(account.secret_name, account.namespace, fields, template))
+
+
+def _pruned_last(manifest: Manifest) -> Manifest:
+    """Keep an object of the team's Secret until the release that drops it is healthy.
+
+    A release that renames the account may have to wait for `core`, and its old pods still need their Secret.
+    """
+    options = text(manifest, "metadata", "annotations", labels.SYNC_OPTIONS)
+    return with_annotation(manifest, labels.SYNC_OPTIONS, ",".join(filter(None, (options, "PruneLast=true"))))
 
 
 def secret_keys(account: Account, manifests: Sequence[Manifest]) -> list[str]:
@@ -148,7 +158,8 @@ def reader(account: Account) -> list[Manifest]:
     name = account.platform_name
     secrets = [name] if account.service == STORE_SERVICE else [name, f"{name}.ca"]
     rule = rbac.rule("", ["secrets"], ["get"], *secrets)
-    return secret_reader(account.secret_name, account.namespace, name, rule)
+    objects = secret_reader(account.secret_name, account.namespace, name, rule)
+    return [_pruned_last(each) if ObjectId.of(each).name == account.secret_name else each for each in objects]
 
 
 def account_named(platform_name: str) -> Account | None:
