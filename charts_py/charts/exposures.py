@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Final, cast
+from typing import Final, NamedTuple, cast
 
 import cdk8s
 import constructs
@@ -19,9 +19,10 @@ from charts_py.charts.manifests import (
     replace_manifests,
 )
 from charts_py.charts.user_workloads import kind_of, namespace_of, objects_in
-from charts_py.contract.exposure import Exposure
+from charts_py.contract.exposure import Exposure, fallback_for
 from charts_py.contract.manifest import Manifest, ObjectId, object_id
 from charts_py.contract.region import Region
+from charts_py.contract.settings.additions import patch_keys
 from charts_py.contract.settings.platform import Issuer
 from charts_py.resources.mesh import exposure_policies, exposures
 from charts_py.resources.mesh.exposures import Backend, BackendError
@@ -49,9 +50,9 @@ class Route(Manifests):
         """Read the Service as it is now. Raises BackendError, or RenderError if it is incomplete."""
         return exposures.backend_of(preview(self._service, "Service")[0].manifest, self._port)
 
-    def _set_objects(self, backend: Backend, policies: list[Manifest]) -> None:
-        routes = [exposures.route(self._exposure, backend), exposures.claim(self._exposure)]
-        replace_manifests(self, [*routes, *policies])
+    def _set_objects(self, backend: Backend, fallback: ObjectId | None, others: list[Manifest]) -> None:
+        routes = [exposures.route(self._exposure, backend), exposures.claim(self._exposure, fallback)]
+        replace_manifests(self, [*routes, *others])
 
 
 def expose(
@@ -91,9 +92,15 @@ def expose(
     route.url, route._exposure = str(exposure), exposure
     route._service, route._port, route._ingress = service, port, ingress
     if backend is not None:
-        route._set_objects(backend, [])  # The caller may want to patch the route at once.
+        # The caller may want to patch the route at once.
+        route._set_objects(backend, _fallback(region, backend), [])
     app.add_host(chart, issuer, host, publish=publish)
     return route
+
+
+def _fallback(region: Region, backend: Backend) -> ObjectId | None:
+    """A shared Application syncs a claim together with its route, so the claim needs no fallback."""
+    return fallback_for(backend.service, backend.port) if region.separate_applications else None
 
 
 def _service_of(construct: constructs.IConstruct) -> cdk8s.ApiObject:
@@ -133,6 +140,12 @@ def _public_issuer(region: Region, host: str) -> Issuer:
     raise MissingObjectError(f"cannot expose {host} in {region.path}: {reason}")
 
 
+class _Resolved(NamedTuple):
+    route: Route
+    backend: Backend
+    policies: list[Manifest]
+
+
 @jsii.implements(constructs.IValidation)
 class _RegionExposures:
     """The exposures of one region. A validation is cdk8s's only hook that runs before every synthesis."""
@@ -165,6 +178,7 @@ class _RegionExposures:
         # cdk8s reports a RenderError when it synthesizes the object that causes it.
         with contextlib.suppress(RenderError):
             objects = self._other_objects()
+            by_fallback: dict[ObjectId, list[_Resolved]] = {}
             for exposure, route in self.routes.items():
                 try:
                     backend = route._backend()
@@ -174,8 +188,26 @@ class _RegionExposures:
                 policies = exposure_policies.manifests(
                     self._region, exposure, backend, objects, ingress=route._ingress
                 )
-                route._set_objects(backend, policies)
+                fallback = _fallback(self._region, backend)
+                route._set_objects(backend, fallback, policies)
+                if fallback is not None:
+                    by_fallback.setdefault(fallback, []).append(_Resolved(route, backend, policies))
+            for fallback, group in by_fallback.items():
+                self._add_fallback(fallback, group)
         return problems
+
+    def _add_fallback(self, fallback: ObjectId, group: list[_Resolved]) -> None:
+        """Copy the patched routes of one Service port, if they are all the same.
+
+        The fallback gets each request that a route does not match, so it must not accept more than any route.
+        """
+        if any(patch_keys(self._region.patches, each.route._exposure.route) for each in group):
+            return  # The fleet's patches apply later.
+        rows = [row for each in group for row in preview(each.route.virtual_service, "VirtualService")]
+        spec, *others = (row.manifest["spec"] for row in rows)
+        if all(other == spec for other in others):
+            route, backend, policies = group[0]
+            route._set_objects(backend, fallback, [*policies, exposures.delegate(fallback, spec)])
 
     def _other_objects(self) -> list[Manifest]:
         own_paths = {route.node.path for route in self.routes.values()}

@@ -255,6 +255,37 @@ def test_patched_route_of_the_whole_host_cannot_take_another_teams_path(conditio
     assert findings(app, "host-taken") == [("host-taken", "VirtualService", "shop")] * is_refused
 
 
+ONLY_GET = cdk8s.JsonPatch.add("/spec/http/0/match", [{"method": {"exact": "GET"}}])
+SEPARATE = replace(REGION, separate_applications=True)
+
+
+def test_fallback_is_a_copy_of_the_patched_route():
+    app, route = exposed(region=SEPARATE)
+    route.virtual_service.add_json_patch(ONLY_GET)
+
+    (fallback,) = specs(app, "VirtualService", "exposed-")
+    assert [fallback] == specs(app, "VirtualService", "expose-")
+    assert fallback["http"][0]["match"] == [{"method": {"exact": "GET"}}]
+
+
+@pytest.mark.parametrize("is_patched", [False, True])
+def test_routes_of_one_service_share_a_fallback_only_if_it_widens_neither(is_patched):
+    app = RegionApp(SEPARATE)
+    service = team(app, "shop")
+    app.core.mesh.expose(service, host=HOST)
+    second = app.core.mesh.expose(service, host=f"www.{HOST}")
+    if is_patched:
+        second.virtual_service.add_json_patch(ONLY_GET)
+
+    assert len(specs(app, "VirtualService", "exposed-")) == (0 if is_patched else 1)
+
+
+def test_route_with_a_patch_in_the_fleet_file_has_no_fallback():
+    name = exposed()[1].virtual_service.name
+    app, _ = exposed(region=replace(SEPARATE, patches={f"VirtualService/{name}": {"spec": {"http": []}}}))
+    assert specs(app, "VirtualService", "exposed-") == []
+
+
 def changed_server(name, host, port, protocol, *, selector=None, **fields):
     result = gateway(name, host, port, protocol)
     result["spec"]["servers"][0].update(fields)

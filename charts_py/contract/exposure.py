@@ -1,8 +1,14 @@
 """Name and recognize the objects of `Mesh.expose`, which serves a team's Service under a public host name.
 
 An exposure has two halves. The *claim* is a VirtualService beside the ingress gateway, which delegates one
-host and path to a namespace. It is a grant, and so are the host's Gateway and Certificate. The *route* is the
-VirtualService that the claim delegates to. It belongs to the team's release, and names the Service.
+host and path to a namespace. It is a grant, and so are the host's Gateway, Certificate and Secret. The
+*route* is the VirtualService that the claim delegates to. It belongs to the team's release, and names the
+Service.
+
+With separate Applications, either half can be released first, and a new host or path renames both. The
+release therefore also has a *fallback*: a copy of the route that is named after the Service. A claim
+delegates to it second, so the claim finds one of the two if either its URL or its Service has changed. A
+kept claim loses its fallback, because it would otherwise expose the releases that no longer declare it.
 """
 
 from __future__ import annotations
@@ -11,7 +17,7 @@ import hashlib
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mappings, text, texts, walk
@@ -32,6 +38,7 @@ _SUFFIX: Final = rf"[a-z0-9-]+-[0-9a-f]{{{_DIGEST_LENGTH}}}"
 _CLAIM_NAME: Final = re.compile(f"novacron-claim-{_SUFFIX}")
 _HOST_NAME: Final = re.compile(f"novacron-host-{_SUFFIX}")
 _ROUTE_NAME: Final = re.compile(f"expose-{_SUFFIX}")
+_FALLBACK_NAME: Final = re.compile(f"exposed-{_SUFFIX}")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -91,10 +98,10 @@ def _virtual_service(namespace: str, name: str) -> ObjectId:
     return ObjectId(group=ISTIO_GROUP, kind="VirtualService", namespace=namespace, name=name)
 
 
-def _suffix(host: str, identity: str) -> str:
+def _suffix(readable: str, identity: str) -> str:
     """Return the end of a name. Istio accepts only a DNS label as a Gateway's name in a VirtualService."""
     digest = hashlib.sha256(identity.encode()).hexdigest()[:_DIGEST_LENGTH]
-    return f"{host.replace('.', '-')[:_READABLE_LENGTH]}-{digest}"
+    return f"{readable.replace('.', '-')[:_READABLE_LENGTH]}-{digest}"
 
 
 def gateway_pod_labels(gateway: str) -> dict[str, str]:
@@ -113,6 +120,15 @@ def host_name(host: str) -> str:
     return f"novacron-host-{_suffix(host, host)}"
 
 
+def fallback_for(service: ObjectId, port: int) -> ObjectId:
+    return _virtual_service(service.namespace, f"exposed-{_suffix(service.name, f'{service.name}:{port}')}")
+
+
+def is_fallback(identity: ObjectId) -> bool:
+    """Return whether an object is named like the fallback of a route."""
+    return identity.kind == "VirtualService" and bool(_FALLBACK_NAME.fullmatch(identity.name))
+
+
 def uri_matches(path: str) -> list[dict[str, dict[str, str]]]:
     """Return the `match` of a claim. A plain prefix `/api` would also match `/apiary`."""
     if path == WHOLE_HOST:
@@ -126,7 +142,7 @@ def is_claim_part(identity: ObjectId) -> bool:
 
 
 def is_host_part(identity: ObjectId) -> bool:
-    """Return whether an object is named like the Gateway or the Certificate of a host."""
+    """Return whether an object is named like the Gateway, the Certificate or the Secret of a host."""
     return identity.namespace == names.ISTIO_NAMESPACE and bool(_HOST_NAME.fullmatch(identity.name))
 
 
@@ -146,7 +162,7 @@ def exposure_of(manifest: Manifest | None) -> Exposure | None:
     if manifest is None or manifest["kind"] != "VirtualService" or not is_claim_part(ObjectId.of(manifest)):
         return None
     hosts, routes = texts(manifest, "spec", "hosts"), mappings(manifest, "spec", "http")
-    if len(hosts) != 1 or len(routes) != 1:
+    if len(hosts) != 1 or len(routes) not in (1, 2):
         return None
 
     conditions = mappings(routes[0], "match")
@@ -159,11 +175,32 @@ def exposure_of(manifest: Manifest | None) -> Exposure | None:
         ObjectId.of(manifest) == exposure.claim
         and text(routes[0], "delegate", "name") == exposure.route.name
         and list(conditions) == uri_matches(path)
+        and (len(routes) == 1 or _is_fallback_rule(routes[1], exposure))
         # Any other Gateway or protocol would expose more than the route, and the diff would not report it.
         and list(texts(manifest, "spec", "gateways")) == [host_name(exposure.host)]
         and not (mappings(manifest, "spec", "tcp") or mappings(manifest, "spec", "tls"))
     )
     return exposure if is_genuine else None
+
+
+def _is_fallback_rule(rule: Mapping[str, Any], exposure: Exposure) -> bool:
+    target = _delegate(rule)
+    is_confined = list(mappings(rule, "match")) == uri_matches(exposure.path)
+    return is_confined and is_fallback(target) and target.namespace == exposure.namespace
+
+
+def _delegate(rule: Mapping[str, Any]) -> ObjectId:
+    return _virtual_service(text(rule, "delegate", "namespace"), text(rule, "delegate", "name"))
+
+
+def fallback_of(manifest: Manifest | None) -> ObjectId | None:
+    """Return the fallback to which a claim delegates, if it has one."""
+    rules = mappings(manifest, "spec", "http")
+    return _delegate(rules[1]) if len(rules) == 2 and exposure_of(manifest) else None
+
+
+def without_fallback(claim: Manifest) -> Manifest:
+    return {**claim, "spec": {**claim["spec"], "http": claim["spec"]["http"][:1]}}
 
 
 def is_platform_half(manifest: Manifest) -> bool:
@@ -174,6 +211,8 @@ def is_platform_half(manifest: Manifest) -> bool:
     if identity.kind == "Certificate" and is_host_part(identity):
         expected = {host_name(host) for host in texts(manifest, "spec", "dnsNames")}
         return expected == {identity.name} == {text(manifest, "spec", "secretName")}
+    if identity.kind == "Secret":
+        return is_host_part(identity) and manifest.keys() == {"apiVersion", "kind", "metadata"}
     return exposure_of(manifest) is not None or exposed_host(manifest) is not None
 
 

@@ -1,6 +1,7 @@
 """Keep the access that a chart no longer declares, because a region can still run an earlier release. No I/O.
 
-The files of a kept grant do not change, so the cluster sees no update and generates no new password.
+The files of a kept grant do not change, so the cluster sees no update and generates no new password. Only a
+claim loses its fallback.
 When the chart itself is removed and no override runs it, its grants are revoked.
 """
 
@@ -11,10 +12,10 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from charts_py.contract import names
-from charts_py.contract.exposure import exposure_of
+from charts_py.contract.exposure import exposure_of, fallback_of, without_fallback
 from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
-from charts_py.contract.manifest import ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import APP, GENERATED, path_in_region
 from charts_py.contract.settings.additions import patch_keys
@@ -220,6 +221,8 @@ def _kept_files(removed: Sequence[CommittedGrant], built: BuildResult) -> dict[s
             is_policy = committed.key.kind in access_grants.POLICY_KINDS
             if is_policy and ObjectId.of(file.manifest) in taken:
                 file = _renamed(file, committed.key.name)
+            if fallback_of(file.manifest):
+                file = _rewritten(file, without_fallback(file.manifest))
             identity = ObjectId.of(file.manifest)
             if identity not in taken:
                 taken.add(identity)
@@ -228,5 +231,8 @@ def _kept_files(removed: Sequence[CommittedGrant], built: BuildResult) -> dict[s
 
 
 def _renamed(file: StoredObject, name: str) -> StoredObject:
-    manifest = {**file.manifest, "metadata": {**file.manifest["metadata"], "name": name}}
+    return _rewritten(file, {**file.manifest, "metadata": {**file.manifest["metadata"], "name": name}})
+
+
+def _rewritten(file: StoredObject, manifest: Manifest) -> StoredObject:
     return file._replace(manifest=manifest, content=to_yaml(manifest, provenance_header(APP)))

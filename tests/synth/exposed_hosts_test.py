@@ -3,7 +3,9 @@
 import pytest
 import yaml
 
-from charts_py.contract.exposure import Exposure, host_name
+from charts_py.contract.exposure import Exposure, exposure_of, fallback_for, host_name
+from charts_py.contract.labels import SYNC_WAVE
+from charts_py.contract.manifest import ObjectId, object_id
 from charts_py.resources.mesh import exposures
 from charts_py.resources.network import dns
 from tests.fakes.exposed_fleet import (
@@ -26,6 +28,8 @@ PUBLIC = {
 }
 PRIVATE = {"type": "ClusterIP"}
 EXPOSED = ("danger", "service-exposed")
+HOST_AND_CLAIM = ["Certificate", "Gateway", "Secret", "VirtualService"]
+URL = f"https://{HOST}/"
 API_PATH = f'app.core.mesh.expose(web, host="{HOST}", path="/api")'
 IN_REGION = f'app.core.mesh.expose(web, host="{HOST}", publish=region.name == "{{}}")'
 HAND_WRITTEN = (gateway("shop/public", HOST), virtual_service("shop/public", HOST, "public"))
@@ -46,6 +50,24 @@ def kinds(fleet, directory):
     return sorted(file.name.partition(".")[0].partition("_")[0] for file in files)
 
 
+def served(core, team):
+    """Return the Service behind each URL if `core` and the team run these versions of their manifests."""
+    routes = {ObjectId.of(each).name: each for each in team if each["kind"] == "VirtualService"}
+    result = {}
+    for claim in filter(exposure_of, core):
+        delegates = [rule["delegate"]["name"] for rule in claim["spec"]["http"]]
+        if route := next((routes[name] for name in delegates if name in routes), None):
+            (destination,) = route["spec"]["http"][0]["route"]
+            result[str(exposure_of(claim))] = destination["destination"]["host"].partition(".")[0]
+    return result
+
+
+def halves(fleet):
+    """Return the team's manifests in `core`, and those of its own Application."""
+    directories = (fleet.root / "generated/lab/one" / each for each in ("core/app/shop", "app/shop"))
+    return [[fleet.read(file) for file in directory.glob("*.yaml")] for directory in directories]
+
+
 def synth_error(fleet):
     result = novacron(fleet, "synth")
     assert result.returncode != 0
@@ -60,7 +82,7 @@ def with_two_regions(fleet):
 def test_first_host_gets_the_load_balancer_and_one_risk_and_the_team_gains_no_namespace(tmp_path):
     fleet = expose_service(tmp_path)
 
-    assert kinds(fleet, "one/core/app/shop") == ["Certificate", "Gateway", "VirtualService"]
+    assert kinds(fleet, "one/core/app/shop") == HOST_AND_CLAIM
     (project,) = tmp_path.glob("argocd/applicationsets/app/lab/shop/AppProject*")
     assert [each["namespace"] for each in fleet.read(project)["spec"]["destinations"]] == ["shop"]
     assert gateway_service(fleet) == PUBLIC
@@ -71,6 +93,24 @@ def test_first_host_gets_the_load_balancer_and_one_risk_and_the_team_gains_no_na
     assert {cause.partition(":")[0] for cause in balancer["causes"]} == {"fleet/app/main.py"}
 
 
+def test_core_prunes_the_secret_of_a_host_after_its_certificate_and_manages_none_of_its_content(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
+    by_kind = {each["kind"]: each for each in halves(fleet)[0]}
+    secret, certificate = by_kind["Secret"], by_kind["Certificate"]
+
+    assert ObjectId.of(secret) == object_id("Secret", "istio-system", certificate["spec"]["secretName"])
+    assert secret.keys() == {"apiVersion", "kind", "metadata"}
+    waves = [int(each["metadata"]["annotations"][SYNC_WAVE]) for each in (secret, certificate)]
+    assert waves[0] < waves[1]
+    assert "secret-made-twice" not in str(novacron(fleet, "synth", "--all-warnings", "--json").stdout)
+
+    fleet.set_teams(shop="")
+    fleet.commit()
+    fleet.commit("--forget-removed")
+    effects = {each["object"]: each["effect"] for each in fleet.report()["verdicts"]}
+    assert effects[str(ObjectId.of(secret))] == "pruned"
+
+
 def test_dns_settings_that_only_the_app_uses_get_no_warning(tmp_path):
     result = novacron(ExposedFleet.with_teams(tmp_path, shop=EXPOSE), "synth", "--all-warnings")
     assert "no effect" not in result.stdout + result.stderr
@@ -78,12 +118,15 @@ def test_dns_settings_that_only_the_app_uses_get_no_warning(tmp_path):
 
 def test_removed_call_ends_the_route_at_once_and_keeps_the_host_until_the_cleanup(tmp_path):
     fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
-    grants = fleet.grants()
+    grants = {name: yaml.safe_load(content) for name, content in fleet.grants().items()}
+    (claim,) = filter(exposure_of, grants.values())
+    del claim["spec"]["http"][1]  # A kept claim has no fallback.
 
     fleet.set_teams(shop="")
     fleet.commit()
     assert "VirtualService" not in kinds(fleet, "one/app/shop")
-    assert (fleet.grants(), gateway_service(fleet)) == (grants, PUBLIC)
+    assert {name: yaml.safe_load(content) for name, content in fleet.grants().items()} == grants
+    assert gateway_service(fleet) == PUBLIC
     assert fleet.risks() == [("warning", "access-kept"), ("warning", "route-removed")]
 
     fleet.commit("--forget-removed")
@@ -107,6 +150,64 @@ def test_new_path_is_missing_if_only_core_is_overridden(tmp_path, layers, is_mis
     fleet.commit()
 
     assert (("warning", "access-missing") in fleet.risks()) == is_missing
+
+
+@pytest.mark.parametrize(
+    ("call", "new_url"),
+    [(API_PATH, f"https://{HOST}/api"), (EXPOSE.replace("shop.", "store."), "https://store.example.com/")],
+    ids=["path", "host"],
+)
+def test_service_with_a_new_url_is_reachable_whichever_half_is_released_first(tmp_path, call, new_url):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
+    old_core, old_team = halves(fleet)
+
+    fleet.set_teams(shop=call)
+    fleet.commit()
+    new_core, new_team = halves(fleet)
+
+    assert served(old_core, new_team) == {URL: "web"}
+    assert served(new_core, old_team) == {URL: "web", new_url: "web"}
+    assert served(new_core, new_team) == {new_url: "web"}
+    assert fleet.risks() == [EXPOSED, ("warning", "access-kept"), ("warning", "route-removed")]
+    assert novacron(fleet, "synth", "--check").returncode == 0
+
+
+def test_url_follows_the_teams_release_to_another_service(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
+    old_core, old_team = halves(fleet)
+
+    rename = 'web.add_json_patch(cdk8s.JsonPatch.replace("/metadata/name", "next"))'
+    fleet.set_teams(shop=f"{rename}; {EXPOSE}")
+    fleet.commit()
+    new_core, new_team = halves(fleet)
+
+    assert (served(old_core, new_team), served(new_core, old_team)) == ({URL: "next"}, {URL: "web"})
+
+
+def test_new_claim_that_reaches_an_overridden_release_is_reported(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=API_PATH)
+    fleet.override("app/shop", "HEAD")
+    fleet.commit()
+
+    fleet.set_teams(shop=EXPOSE)
+    fleet.commit()
+
+    problems = [risk["consequence"] for each in fleet.report()["verdicts"] for risk in each["risks"]]
+    assert f"{URL} exposes port 80 of Service shop/web to clients outside the cluster" in problems
+
+
+def test_fallback_that_leads_to_another_service_is_reported(tmp_path):
+    fleet = ExposedFleet.with_teams(tmp_path, shop=EXPOSE)
+    name = fallback_for(object_id("Service", "shop", "web"), 80).name
+    admin = manifest("v1", "Service", "shop/admin", {"selector": {"app": "web"}, "ports": [{"port": 80}]})
+    rules = [{"route": [{"destination": {"host": "admin"}}]}]
+
+    fleet.set_teams(shop=f'{EXPOSE}; Manifests(web.chart, "admin", [{admin!r}])')
+    with fleet.editing() as settings:
+        settings["defaults"]["patches"] = {f"VirtualService/shop/{name}": {"spec": {"http": rules}}}
+    fleet.commit()
+
+    assert EXPOSED in fleet.risks()
 
 
 def test_route_that_returns_to_a_kept_claim_is_reported_as_an_exposure(tmp_path):
@@ -141,7 +242,7 @@ def test_shared_host_outlives_the_chart_that_had_its_gateway(tmp_path):
     fleet.commit()
 
     assert kinds(fleet, "one/core/app/shop") == []
-    assert kinds(fleet, "one/core/app/blog") == ["Certificate", "Gateway", "VirtualService"]
+    assert kinds(fleet, "one/core/app/blog") == HOST_AND_CLAIM
 
 
 def test_removed_path_of_a_shared_host_breaks_no_reference(tmp_path):
@@ -169,7 +270,7 @@ def test_team_keeps_its_earlier_path_inside_its_new_one(tmp_path):
     fleet.set_teams(shop=API_PATH)
     fleet.commit()
 
-    assert kinds(fleet, "one/core/app/shop") == ["Certificate", "Gateway", "VirtualService", "VirtualService"]
+    assert kinds(fleet, "one/core/app/shop") == [*HOST_AND_CLAIM, "VirtualService"]
 
 
 def test_only_one_region_may_publish_a_host_and_a_kept_gateway_yields_to_it(tmp_path):
@@ -182,7 +283,7 @@ def test_only_one_region_may_publish_a_host_and_a_kept_gateway_yields_to_it(tmp_
 
     fleet.set_teams(shop=IN_REGION.format("one"))
     fleet.commit()
-    assert kinds(fleet, "two/core/app/shop") == ["Certificate", "Gateway", "VirtualService"]
+    assert kinds(fleet, "two/core/app/shop") == HOST_AND_CLAIM
 
     fleet.set_teams(shop=f'region.name == "two" and {EXPOSE}')
     fleet.commit()
@@ -284,8 +385,8 @@ def test_route_for_a_service_in_a_manifest_directory_belongs_to_that_team(tmp_pa
     fleet.set_teams(shop=EXPOSE.replace("web", 'app.core.fleet_manifests.object("Service")'))
     fleet.commit()
 
-    assert kinds(fleet, "one/app/blog") == ["VirtualService"]
-    assert kinds(fleet, "one/core/app/blog") == ["Certificate", "Gateway", "VirtualService"]
+    assert kinds(fleet, "one/app/blog") == ["VirtualService", "VirtualService"]
+    assert kinds(fleet, "one/core/app/blog") == HOST_AND_CLAIM
 
 
 def test_imitation_of_a_hosts_certificate_crosses_the_teams_boundary(tmp_path):

@@ -13,10 +13,11 @@ from charts_py.contract.exposure import ISTIO_GROUP, Exposure, host_name, uri_ma
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Issuer
+from charts_py.contract.waves import Wave
 from charts_py.resources import certificates
 from charts_py.resources.mesh import traffic
 from charts_py.resources.network import dns
-from charts_py.resources.objects import MAY_BE_MISSING, add_on
+from charts_py.resources.objects import MAY_BE_MISSING, add_on, manifest
 
 COMPONENT: Final = "exposure"
 _istio_object: Final = partial(
@@ -65,7 +66,7 @@ def backend_of(service: Manifest, port: int | str | None) -> Backend:
 
 
 def host_manifests(region: Region, issuer: Issuer, host: str, *, publish: bool) -> list[Manifest]:
-    """Return the Gateway and the Certificate of a host. external-dns reads the host from the Gateway."""
+    """Return a host's Gateway, Certificate and Secret. external-dns reads the host from the Gateway."""
     name = host_name(host)
     servers = [traffic.https_server(name, [host]), traffic.redirect_server(host)]
     spec = {"selector": {"istio": region.service_mesh.gateway}, "servers": servers}
@@ -79,22 +80,47 @@ def host_manifests(region: Region, issuer: Issuer, host: str, *, publish: bool) 
         annotations={labels.IGNORE_HEALTH: "true"},
     )
     annotations = None if publish else dns.IGNORE_ANNOTATIONS
-    return [_istio_object("Gateway", name, spec=spec, annotations=annotations), certificate]
+    return [
+        _istio_object("Gateway", name, spec=spec, annotations=annotations),
+        certificate,
+        _empty_secret(name),
+    ]
 
 
-def claim(exposure: Exposure) -> Manifest:
-    """Return the claim. Istio ignores it while the route is missing, and confines the route to its path."""
-    delegation: dict[str, Any] = {"delegate": {"name": exposure.route.name, "namespace": exposure.namespace}}
-    if conditions := uri_matches(exposure.path):
-        delegation = {"match": conditions, **delegation}
-    spec = {"hosts": [exposure.host], "gateways": [host_name(exposure.host)], "http": [delegation]}
+def _empty_secret(name: str) -> Manifest:
+    """Return the Secret that cert-manager fills. It is in Git so that Argo CD prunes the key with its host.
+
+    cert-manager can only delete the Secrets of all Certificates, including those of CAs, or of none.
+    The manifest has no `data`, so Argo CD neither compares nor resets the keys. It has no `type`, which is
+    immutable and depends on who creates the Secret. Argo CD prunes an earlier wave later, so the Certificate
+    is gone before it could recreate the Secret.
+    """
+    return manifest(
+        "v1", "Secret", name, namespace=names.ISTIO_NAMESPACE, component=COMPONENT, wave=min(Wave)
+    )
+
+
+def claim(exposure: Exposure, fallback: ObjectId | None = None) -> Manifest:
+    """Return the claim. Istio skips a delegate that is missing, and confines the others to the path."""
+    rules = []
+    for target in filter(None, (exposure.route, fallback)):
+        rule: dict[str, Any] = {"delegate": {"name": target.name, "namespace": target.namespace}}
+        if conditions := uri_matches(exposure.path):
+            rule = {"match": conditions, **rule}
+        rules.append(rule)
+    spec = {"hosts": [exposure.host], "gateways": [host_name(exposure.host)], "http": rules}
     return _istio_object("VirtualService", exposure.claim.name, spec=spec)
 
 
 def route(exposure: Exposure, backend: Backend) -> Manifest:
     service = f"{backend.service.name}.{backend.service.namespace}.svc.cluster.local"
     destination = {"host": service, "port": {"number": backend.port}}
-    metadata = {"name": exposure.route.name, "namespace": exposure.namespace, "annotations": MAY_BE_MISSING}
     # A mesh whose default is to export nothing would hide the route from its claim.
     spec = {"exportTo": [names.ISTIO_NAMESPACE], "http": [{"route": [{"destination": destination}]}]}
+    return delegate(exposure.route, spec)
+
+
+def delegate(identity: ObjectId, spec: Mapping[str, Any]) -> Manifest:
+    """Return a route or a fallback."""
+    metadata = {"name": identity.name, "namespace": identity.namespace, "annotations": MAY_BE_MISSING}
     return {"apiVersion": f"{ISTIO_GROUP}/v1", "kind": "VirtualService", "metadata": metadata, "spec": spec}

@@ -8,8 +8,10 @@ from charts_py.contract.exposure import (
     WHOLE_HOST,
     Exposure,
     exposure_of,
+    fallback_of,
     host_name,
     is_claim_part,
+    is_fallback,
     is_host_part,
     is_route_part,
     route_name,
@@ -40,16 +42,35 @@ def service_published(review: ObjectReview, cluster: ClusterChange) -> Iterator[
         services = _services(cluster.get(exposure.route))
     else:
         return
-    if exposure is None or not services:
-        return
+    if exposure is not None and services:
+        yield _exposed(exposure, services, review, cluster)
 
+
+@on_apply
+def service_published_by_fallback(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
+    """Report only what the route does not, as when an override of the team withholds a new claim's route."""
+    if not review.is_a(VIRTUAL_SERVICE):
+        return
+    if is_fallback(review.object):
+        claims = [each for each in cluster.remaining(VIRTUAL_SERVICE) if fallback_of(each) == review.object]
+        services = _new_services(review)
+    elif review.new and (fallback := fallback_of(review.new)) and fallback != fallback_of(review.old):
+        claims, services = [review.new], _services(cluster.get(fallback))
+    else:
+        return
+    for exposure in filter(None, map(exposure_of, claims)):
+        if further := services - _services(cluster.get(exposure.route)):
+            yield _exposed(exposure, further, review, cluster)
+
+
+def _exposed(exposure: Exposure, services: set[str], review: ObjectReview, cluster: ClusterChange) -> Finding:
     consequence = f"{exposure} exposes {', '.join(sorted(services))} to clients outside the cluster"
     for other in cluster.index(_exposures_by_route).values():
         is_divided = (other.host, other.path) == (exposure.host, WHOLE_HOST)
         if is_divided and other.namespace != exposure.namespace:
             consequence += f", and takes that path from the namespace {other.namespace}"
     severity = Severity.WARNING if is_expected(review) else Severity.DANGER
-    yield Finding(RiskRule.SERVICE_EXPOSED, consequence, AUTHENTICATE_ADVICE, severity=severity)
+    return Finding(RiskRule.SERVICE_EXPOSED, consequence, AUTHENTICATE_ADVICE, severity=severity)
 
 
 def _exposures_by_route(cluster: ClusterChange) -> dict[ObjectId, Exposure]:
@@ -68,6 +89,8 @@ def _services(route: Manifest | None) -> set[str]:
 
 def ends_with_route(review: ObjectReview, cluster: ClusterChange) -> bool:
     """Return whether a deleted object only supports a route that no longer exists."""
+    if is_fallback(review.object):
+        return True  # It is a copy, and its route reports the removal.
     if is_claim_part(review.object) or (is_route_part(review.object) and not review.is_a(VIRTUAL_SERVICE)):
         return route_name(review.object) not in cluster.index(_remaining_route_names)
     if not is_host_part(review.object):

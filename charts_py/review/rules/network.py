@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract.accessors import integer, named_entries, sequence, value_at
+from charts_py.contract.exposure import exposure_of
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule
@@ -223,7 +224,8 @@ def _serves_plaintext(gateway: Manifest | None) -> bool:
 @on_apply
 def route_shadowed(review: ObjectReview) -> Iterator[Finding]:
     """Detect shadowed routes and changed blocking routes. Istio uses the first route that matches."""
-    if not review.is_a(VIRTUAL_SERVICE):
+    # The second route of a claim applies while the delegate of the first one is missing.
+    if not review.is_a(VIRTUAL_SERVICE) or exposure_of(review.new) is not None:
         return
     before, after = (_reachable_routes(side) for side in (review.old, review.new))
     was_shadowed = sequence(review.old, "spec", "http")[len(before) :]

@@ -96,7 +96,7 @@ def _named_providers(manifests: Iterable[Manifest]) -> Iterator[tuple[str, str]]
 
 @on_prune
 def secret_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
-    if not review.is_a(*_SECRET_KINDS):
+    if not review.is_a(*_SECRET_KINDS) or ends_with_route(review, cluster):
         return
     name = _secret_name(review.old)
     mentions = cluster.index(_mentions)

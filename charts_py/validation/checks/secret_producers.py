@@ -90,7 +90,10 @@ def declared_secret(identity: ObjectId, manifest: Manifest) -> SecretProducer | 
 def _plain_secret(identity: ObjectId, manifest: Manifest) -> SecretProducer:
     keys = frozenset([*mapping(manifest, "data"), *mapping(manifest, "stringData")])
     secret = SecretName(identity.namespace, identity.name)
-    return SecretProducer(secret=secret, creator=identity, field="metadata.name", keys=keys)
+    # A Secret without keys is there for a controller to fill.
+    return SecretProducer(
+        secret=secret, creator=identity, field="metadata.name", keys=keys, is_owner=bool(keys)
+    )
 
 
 def _sealed_secret(identity: ObjectId, manifest: Manifest) -> SecretProducer:

@@ -14,6 +14,7 @@ from charts_py.contract.exposure import (
     Exposure,
     exposed_host,
     exposure_of,
+    fallback_of,
     gateway_pod_labels,
     may_select,
 )
@@ -233,11 +234,13 @@ def _overreach(view: ClusterView, exposure: Exposure, other: Exposure) -> Iterat
     """A route for the whole host comes last only while it has no conditions, which a patch can add."""
     if exposure.path != WHOLE_HOST or other.path == WHOLE_HOST:
         return
-    for field, route in entries(view.by_id.get(exposure.route), "spec.http[]"):
-        if any(_may_match(condition, other.path) for condition in mappings(route, "match")):
-            problem = f"it can receive requests for {other}, which the namespace {other.namespace} exposes"
-            fix = f"match an exact path or a prefix outside {other.path}"
-            yield violation(exposure.route, f"{field}.match", problem, fix)
+    problem = f"it can receive requests for {other}, which the namespace {other.namespace} exposes"
+    fix = f"match an exact path or a prefix outside {other.path}"
+    for delegate in filter(None, (exposure.route, fallback_of(view.by_id[exposure.claim]))):
+        for field, route in entries(view.by_id.get(delegate), "spec.http[]"):
+            if any(_may_match(condition, other.path) for condition in mappings(route, "match")):
+                yield violation(delegate, f"{field}.match", problem, fix)
+                return  # A generated fallback would repeat the finding of its route.
 
 
 def _may_match(condition: Mapping[str, Any], path: str) -> bool:
