@@ -1,4 +1,4 @@
-"""Deploy the example service, and try to take its host and its secret as another team.
+"""Deploy the example service, try to take its host and its secret as another team, and rename its host.
 
 The region has neither PostgreSQL nor Redis. `tests/manifests/team_service_test.py` tests those.
 """
@@ -19,8 +19,9 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract import names
-from charts_py.contract.exposure import host_name
-from charts_py.resources.mesh import host_policy
+from charts_py.contract.exposure import Exposure, fallback_for, host_name
+from charts_py.contract.manifest import object_id
+from charts_py.resources.mesh import exposures, host_policy
 from tests.harness.kubectl import Object, as_list
 from tests.harness.report import Report, check_contains, check_equal
 from tests.istio.mesh import GATEWAY
@@ -40,6 +41,7 @@ SIMULATED: Final = {
 
 NAMESPACE: Final = "links"
 HOST: Final = f"links.{ENVIRONMENT}.example.com"
+NEW_HOST: Final = f"short.{ENVIRONMENT}.example.com"
 IMAGE: Final = "registry.example.com/team/links:1.0.0"
 ENTRY: Final = f"novacron_{ENVIRONMENT}_{REGION}_team__links_api"
 
@@ -78,11 +80,14 @@ def run(platform: Platform, report: Report) -> None:
             partial(_check_foreign_route, platform),
         ),
         ("the cluster and Vault deny the entry to another team", partial(_check_foreign_reads, platform)),
+        ("a claim whose route is gone reaches the fallback", partial(_check_fallback, platform)),
+        # This step is last, because only the next deployment restores the host.
+        ("a renamed host answers, and the old host's key is deleted", partial(_rename_host, platform)),
     ):
         report.step(f"{NAME}: {result}", check, needs=deployed)
 
 
-def write_app(fleet: Fleet, extra: str = "") -> None:
+def write_app(fleet: Fleet, extra: str = "", *, host: str = HOST) -> None:
     """Add the example's chart to the suite's app, with the example's calls of `expose` and `add_secret`."""
     source, target = SERVICE_EXAMPLE / "fleet", fleet.root / "fleet"
     shutil.copy(source / "app/links.py", target / "app")
@@ -90,6 +95,7 @@ def write_app(fleet: Fleet, extra: str = "") -> None:
     shutil.copy(source / "images" / NAMESPACE / f"{ENVIRONMENT}.yaml", target / "images" / NAMESPACE)
     lines = (source / "app/main.py").read_text().splitlines()
     calls = [line.strip() for line in lines if ".expose(" in line or ".add_secret(" in line]
+    calls = [call.replace('f"links.{region.environment}.example.com"', repr(host)) for call in calls]
     statements = textwrap.indent("\n".join([_CHART, *calls, extra]), " " * 4)
     suite_fleet.write_app(fleet, f'if region.name == "{REGION}":\n{statements}\n')
 
@@ -181,6 +187,35 @@ def _check_foreign_reads(platform: Platform) -> None:
     check_contains("Forbidden", read_copy(f"--as=system:serviceaccount:{TEAM_NAMESPACE}:secrets-api"))
 
 
+def _check_fallback(platform: Platform) -> None:
+    """Apply what an overridden `core` and a newer release have. The suite's app shares one Application."""
+    earlier = Exposure(namespace=NAMESPACE, host=HOST, path="/earlier")
+    fallback = fallback_for(object_id("Service", NAMESPACE, "earlier"), 80)
+    spec = exposures.claim(earlier, fallback)["spec"]
+    claim = _object("networking.istio.io/v1", "VirtualService", spec, names.ISTIO_NAMESPACE)
+    answer = {
+        "exportTo": [names.ISTIO_NAMESPACE],
+        "http": [{"directResponse": {"status": HTTPStatus.GONE.value}}],
+    }
+    with _applied(platform, claim, exposures.delegate(fallback, answer)):
+        _wait_for_status(platform, "PUT", earlier.path, HTTPStatus.GONE)
+
+
+def _rename_host(platform: Platform) -> None:
+    def keys(host: str) -> list[str] | None:
+        secret = platform.kubectl.find("secret", host_name(host), "-n", names.ISTIO_NAMESPACE)
+        return None if secret is None else sorted(secret.get("data", {}))
+
+    check_equal("whether the host has a key", True, "tls.key" in (keys(HOST) or ()))
+    write_app(platform.fleet, host=NEW_HOST)
+    revision = platform.push("Rename the link shortener's host")
+    _wait_for_status(platform, "GET", "/", HTTPStatus.OK, NEW_HOST)
+    # cert-manager has filled the new Secret by now, and has had the time to recreate the old one.
+    platform.wait_until_synced(revision)
+    check_equal("the keys in the old host's Secret", None, keys(HOST))
+    check_equal("whether the new host has a key", True, "tls.key" in (keys(NEW_HOST) or ()))
+
+
 def route(namespace: str, host: str = HOST) -> Object:
     """Return a route that answers `/NAMESPACE` of the service's host itself."""
     rule = {
@@ -227,21 +262,23 @@ def _applied(platform: Platform, *objects: Object) -> Iterator[None]:
         platform.kubectl("delete", "--ignore-not-found", "-f", "-", stdin=as_list(objects))
 
 
-def _status(platform: Platform, method: str, path: str, token: str = "") -> int:
+def _status(platform: Platform, method: str, path: str, token: str = "", host: str = HOST) -> int:
     """Send one request through the gateway, whose certificate must be valid for the service's host."""
     context = ssl.create_default_context(cafile=platform.ca_directory / "ca.crt")
-    with closing(GatewayConnection(context, f"{GATEWAY}.{names.ISTIO_NAMESPACE}", HOST)) as connection:
+    with closing(GatewayConnection(context, f"{GATEWAY}.{names.ISTIO_NAMESPACE}", host)) as connection:
         connection.request(method, path, headers={"Authorization": f"Bearer {token}"})
         return connection.getresponse().status
 
 
-def _wait_for_status(platform: Platform, method: str, path: str, expected: HTTPStatus) -> None:
+def _wait_for_status(
+    platform: Platform, method: str, path: str, expected: HTTPStatus, host: str = HOST
+) -> None:
     """Wait for a series of equal answers, because each request can reach another gateway pod."""
 
     def answers() -> set[object]:
         try:
-            return {_status(platform, method, path) for _ in range(30)}
+            return {_status(platform, method, path, host=host) for _ in range(30)}
         except (OSError, http.client.HTTPException) as error:
             return {repr(error)}
 
-    wait_for(f"https://{HOST}{path} answers {expected.value}", lambda: answers() == {expected}, answers)
+    wait_for(f"https://{host}{path} answers {expected.value}", lambda: answers() == {expected}, answers)
