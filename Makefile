@@ -74,8 +74,9 @@ images: $(ENV) ## Build the container images into .novacron/images (ARCH=arm64, 
 	$(BIN)/python -m images build $(if $(ARCH),--arch $(ARCH)) $(if $(SOURCES),--sources $(SOURCES))
 
 .PHONY: wheels
-wheels: $(ENV) ## Build the wheels and source distributions of novacron and novacron-runtime into dist/
+wheels: $(ENV) ## Build the wheels and source distributions of novacron and its two subsets into dist/
 	$(BIN)/uv build --quiet --out-dir dist .
+	$(BIN)/uv build --quiet --out-dir dist charts_py
 	$(BIN)/uv build --quiet --out-dir dist dwcp_runtime
 
 .PHONY: lock-images

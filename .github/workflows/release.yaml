@@ -58,8 +58,9 @@ jobs:
           for wheel in dist/*.whl; do
             .venv/bin/uv venv --quiet --clear "$RUNNER_TEMP/venv"
             .venv/bin/uv pip install --quiet --python "$RUNNER_TEMP/venv" "$wheel"
-            diff <("$RUNNER_TEMP/venv/bin/dwcp" --version 2>&1) \
-              <(printf 'dwcp %s\ncommit %s\n' "${GITHUB_REF_NAME#v}" "$(git rev-parse HEAD)")
+            case $wheel in dist/novacron_runtime-*) command=dwcp ;; *) command=novacron ;; esac
+            diff <("$RUNNER_TEMP/venv/bin/$command" --version 2>&1) \
+              <(printf '%s %s\ncommit %s\n' "$command" "${GITHUB_REF_NAME#v}" "$(git rev-parse HEAD)")
           done
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
