@@ -12,6 +12,7 @@ from tests.fakes.team_fleet import TeamFleet, deployment, namespace
 
 HOST: Final = "shop.example.com"
 EXPOSE: Final = f'app.core.mesh.expose(web, host="{HOST}")'
+API_PATH: Final = f'app.core.mesh.expose(web, host="{HOST}", path="/api")'
 
 _FLEET: Final = """\
 environment: lab
@@ -108,6 +109,16 @@ class ExposedFleet(GrantedFleet):
 
 def expose_service(root: Path) -> ExposedFleet:
     fleet = ExposedFleet.with_teams(root, shop="")
+    fleet.set_teams(shop=EXPOSE)
+    fleet.commit()
+    return fleet
+
+
+def widen_the_host_of_an_overridden_team(root: Path) -> ExposedFleet:
+    """The override withholds the new route, so only the new claim's fallback reaches the Service."""
+    fleet = ExposedFleet.with_teams(root, shop=API_PATH)
+    fleet.override("app/shop", "HEAD")
+    fleet.commit()
     fleet.set_teams(shop=EXPOSE)
     fleet.commit()
     return fleet

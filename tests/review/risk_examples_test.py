@@ -19,7 +19,7 @@ from charts_py.renderers.conftest import cache_directory, tools
 from charts_py.review.fleet.files import review_files
 from charts_py.review.rule_registry import Event, Rule, load_rule_modules, rules_for
 from tests.argocd_repository.manifests import ManifestRepository, application
-from tests.fakes.exposed_fleet import expose_service
+from tests.fakes.exposed_fleet import expose_service, widen_the_host_of_an_overridden_team
 from tests.fakes.granted_fleet import forget_access, remove_access, roll_back_without_access
 from tests.fakes.manifest_changes import CASES, ROOT, lookup, reported_risks
 from tests.fakes.reviewed_change import manifest, ratings, workload
@@ -150,6 +150,7 @@ FLEET_EXAMPLES = {
     "setting-not-applied.mesh": join_the_mesh,
     "route-shared": serve_the_host_of_another_team,
     "service-exposed": lambda root: risks(expose_service(root).report()),
+    "service-exposed.fallback": lambda root: risks(widen_the_host_of_an_overridden_team(root).report()),
     "gate-removed": lambda root: risks(remove_the_approval(root)),
     "rollout-weakened": lambda root: risks(remove_the_soak(root)),
 }

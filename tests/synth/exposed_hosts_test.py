@@ -9,6 +9,7 @@ from charts_py.contract.manifest import ObjectId, object_id
 from charts_py.resources.mesh import exposures
 from charts_py.resources.network import dns
 from tests.fakes.exposed_fleet import (
+    API_PATH,
     EXPOSE,
     HOST,
     ExposedFleet,
@@ -17,6 +18,7 @@ from tests.fakes.exposed_fleet import (
     manifest,
     team_objects,
     virtual_service,
+    widen_the_host_of_an_overridden_team,
 )
 from tests.in_process_cli import novacron
 
@@ -30,7 +32,6 @@ PRIVATE = {"type": "ClusterIP"}
 EXPOSED = ("danger", "service-exposed")
 HOST_AND_CLAIM = ["Certificate", "Gateway", "Secret", "VirtualService"]
 URL = f"https://{HOST}/"
-API_PATH = f'app.core.mesh.expose(web, host="{HOST}", path="/api")'
 IN_REGION = f'app.core.mesh.expose(web, host="{HOST}", publish=region.name == "{{}}")'
 HAND_WRITTEN = (gateway("shop/public", HOST), virtual_service("shop/public", HOST, "public"))
 
@@ -185,12 +186,7 @@ def test_url_follows_the_teams_release_to_another_service(tmp_path):
 
 
 def test_new_claim_that_reaches_an_overridden_release_is_reported(tmp_path):
-    fleet = ExposedFleet.with_teams(tmp_path, shop=API_PATH)
-    fleet.override("app/shop", "HEAD")
-    fleet.commit()
-
-    fleet.set_teams(shop=EXPOSE)
-    fleet.commit()
+    fleet = widen_the_host_of_an_overridden_team(tmp_path)
 
     problems = [risk["consequence"] for each in fleet.report()["verdicts"] for risk in each["risks"]]
     assert f"{URL} exposes port 80 of Service shop/web to clients outside the cluster" in problems

@@ -84,10 +84,14 @@ def test_upgrade_deletes_nothing_restarts_only_the_runtime_and_hides_no_access(u
     assert_no_unreported_access(upgrade)
 
 
-def test_upgrade_changes_only_the_servers_of_redis_and_no_object_of_its_user(upgrade):
+def test_upgrade_changes_only_the_servers_of_redis_and_when_the_objects_of_its_user_are_pruned(upgrade):
+    def without_prune_order(files):
+        option = rb"(?m)^ *argocd.argoproj.io/sync-options: PruneLast=true\n|,PruneLast=true"
+        return {path: re.sub(option, b"", content) for path, content in files.items() if "redis" in path}
+
     kinds = {key.kind for path, key in objects(upgrade.before) if "redis" in path}
     assert kinds >= {"RedisCluster", "Password", "ExternalSecret", "NetworkPolicy"}
-    (changed,) = (path for path in changed_paths(upgrade.before, upgrade.after) if "redis" in path)
+    (changed,) = changed_paths(without_prune_order(upgrade.before), without_prune_order(upgrade.after))
     assert "/RedisCluster." in changed  # Its sidecar restricts the users' commands.
 
 
