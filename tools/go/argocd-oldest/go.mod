@@ -1,6 +1,6 @@
 module novacron.io/tools/argocd-oldest
 
-go 1.26.3
+go 1.27.0
 
 require github.com/argoproj/argo-cd/v3 v3.2.11
 

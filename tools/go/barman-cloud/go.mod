@@ -1,6 +1,6 @@
 module novacron.io/tools/barman-cloud
 
-go 1.26.4
+go 1.27.0
 
 require github.com/cloudnative-pg/plugin-barman-cloud v0.14.0
 

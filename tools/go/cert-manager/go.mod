@@ -1,7 +1,7 @@
 // The path is inside cert-manager's, because Go allows only such a module to import its internal webhook package.
 module github.com/cert-manager/cert-manager/novacron/cert-manager
 
-go 1.26.4
+go 1.27.0
 
 require (
 	github.com/cert-manager/cert-manager v1.21.1

@@ -1,6 +1,6 @@
 module novacron.io/tools/cosign
 
-go 1.26.0
+go 1.27.0
 
 require github.com/sigstore/cosign/v3 v3.1.3
 

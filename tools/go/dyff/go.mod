@@ -1,6 +1,6 @@
 module novacron.io/tools/dyff
 
-go 1.26.0
+go 1.27.0
 
 require github.com/homeport/dyff v1.12.0
 

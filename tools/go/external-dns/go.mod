@@ -1,6 +1,6 @@
 module novacron.io/tools/external-dns
 
-go 1.26.1
+go 1.27.0
 
 require sigs.k8s.io/external-dns v0.21.0
 

@@ -1,6 +1,6 @@
 module novacron.io/tools/karmada
 
-go 1.26.0
+go 1.27.0
 
 require github.com/karmada-io/karmada v1.18.2
 

@@ -1,6 +1,6 @@
 module novacron.io/tools/kubeconform
 
-go 1.26.0
+go 1.27.0
 
 require github.com/yannh/kubeconform v0.8.0
 

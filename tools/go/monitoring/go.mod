@@ -1,6 +1,6 @@
 module novacron.io/tools/monitoring
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/prometheus-operator/prometheus-operator v0.93.0

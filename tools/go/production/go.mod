@@ -1,7 +1,7 @@
 // External Secrets and metrics-server share a module, so that the Kubernetes libraries compile only once.
 module novacron.io/tools/production
 
-go 1.26.0
+go 1.27.0
 
 require github.com/external-secrets/external-secrets v0.16.2
 

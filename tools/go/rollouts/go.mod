@@ -1,6 +1,6 @@
 module novacron.io/tools/rollouts
 
-go 1.26.0
+go 1.27.0
 
 require github.com/argoproj/argo-rollouts v1.9.1
 

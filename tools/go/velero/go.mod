@@ -1,6 +1,6 @@
 module novacron.io/tools/velero
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/kopia/kopia v0.16.0

@@ -1,6 +1,6 @@
 module novacron.io/tools/vpa
 
-go 1.26.0
+go 1.27.0
 
 require k8s.io/autoscaler/vertical-pod-autoscaler v1.7.1
 
