@@ -6,7 +6,7 @@
   args: [.]
   language: python
   # pre-commit always installs the top of this repository. Give it only the dependencies of novacron-cli.
-  additional_dependencies: [--no-deps, jsonschema-rs==0.66.1, "msgspec>=0.23,<1", "pyyaml>=6.0.3,<7", "zstandard>=0.25,<1"]
+  additional_dependencies: [--no-deps, jsonschema-rs==0.68.0, "msgspec>=0.23,<1", "pyyaml>=6.0.5,<7", "zstandard>=0.26,<1"]
   pass_filenames: false
   # A commit that only deletes a file can break a reference too.
   always_run: true

@@ -2,9 +2,9 @@
 #
 #   docker build --build-arg BASE=registry.example.com/base:1 --target api --tag novacron/api .
 #
-# The base image needs bash, coreutils, curl, and Python 3.11 or newer with its venv module.
+# The base image needs bash, coreutils, curl, and Python 3.13 or newer with its venv module.
 # images/dockerfile_test.py checks that each target has the same settings as the Debian builder's image.
-ARG BASE=docker.io/library/python:3.13-trixie
+ARG BASE=docker.io/library/python:3.15-trixie
 
 FROM ${BASE} AS build-runtime
 USER 0:0

@@ -3,7 +3,9 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 
 PYTHON ?= python3
-UV_VERSION := 0.13.9
+# The runtime also runs on this version, so the lock file and the type checks cover it.
+IMAGE_PYTHON := $(shell sed -n 's/^PYTHON: Final = "\(.*\)"/\1/p' images/architecture.py)
+UV_VERSION := 0.14.1
 BIN := .venv/bin
 TOOLS := .novacron/bin
 ENV := .venv/.installed
@@ -21,7 +23,7 @@ help: ## List the main targets
 	@$(call list_targets,$(MAIN_TARGETS))
 
 $(ENV): requirements.lock pyproject.toml
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11) and "make: Python 3.11 or newer is required; select one with PYTHON=...")'
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 15) and "make: Python 3.15 or newer is required; select one with PYTHON=...")'
 	$(PYTHON) -m venv .venv
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check uv==$(UV_VERSION)
 	$(BIN)/uv pip install --quiet --python $(BIN)/python --require-hashes --requirements requirements.lock
@@ -33,7 +35,7 @@ env: $(ENV) ## Install the locked Python environment into .venv
 
 .PHONY: lock
 lock: $(ENV) ## Update requirements.lock from pyproject.toml, and install it
-	$(BIN)/uv pip compile pyproject.toml --group dev --generate-hashes --universal --no-emit-index-url --quiet --upgrade -o requirements.lock
+	$(BIN)/uv pip compile pyproject.toml --group dev --generate-hashes --universal --python-version $(IMAGE_PYTHON) --no-emit-index-url --quiet --upgrade -o requirements.lock
 	$(BIN)/uv pip compile tools/site/requirements.in --generate-hashes --universal --no-emit-index-url --quiet --upgrade -o tools/site/requirements.lock
 	$(MAKE) env
 
@@ -89,6 +91,7 @@ lint: $(ENV) ## Check formatting, lint rules, types and import layers
 	$(BIN)/ruff check
 	$(BIN)/python tools/check_path_methods.py
 	$(BIN)/mypy
+	$(BIN)/mypy --python-version $(IMAGE_PYTHON) --package dwcp_runtime
 	$(BIN)/lint-imports
 
 # Two cores keep up with four workers, because many tests wait for child processes.
@@ -127,9 +130,14 @@ test-long: test-all-tools ## Run the long tests (TESTS=paths)
 test-sample: test-all-tools ## Run a random sample of the long tests (WITHIN=seconds, SEED=number)
 	$(PYTEST) --sample $(or $(WITHIN),300)
 
-.PHONY: test-pythons
-test-pythons: test-tools ## Test the runtime on the images' Python, and a subset on the oldest and newest (PYTHONS=images|others)
-	$(BIN)/python tools/run_other_pythons.py $(PYTHONS)
+IMAGE_ENV := .novacron/image-venv
+
+.PHONY: test-image-python
+test-image-python: test-tools ## Run the runtime's tests on the images' Python, which must be installed
+	$(BIN)/uv venv --quiet --clear --no-project --no-python-downloads --python $(IMAGE_PYTHON) $(IMAGE_ENV)
+	$(BIN)/uv pip install --quiet --python $(IMAGE_ENV) --require-hashes --requirements requirements.lock
+	$(BIN)/uv pip install --quiet --python $(IMAGE_ENV) --no-deps --no-build-isolation --no-cache ./dwcp_runtime
+	$(IMAGE_ENV)/bin/python -m pytest -q -n 3 --hypothesis-profile=brief -m 'not (slow or validator or long)' dwcp_runtime
 
 # Collecting the tests first, one half on each core, compiles their bytecode once instead of once per worker.
 COLLECT := $(BIN)/python -m pytest --collect-only -qq

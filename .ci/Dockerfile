@@ -15,9 +15,9 @@ RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-
     chromium openssh-client openssh-server postgresql rclone redis-server rsync systemd
 
 COPY --from=mambaorg/micromamba:2.9.0 /bin/micromamba /usr/local/bin/micromamba
-RUN micromamba create --yes --override-channels -c conda-forge -p /opt/programs nodejs=24 oauth2-proxy python=3.11 \
-    && micromamba create --yes --override-channels -c conda-forge -p /opt/newest-python python=3.14
-ENV PATH=$PATH:/opt/programs/bin:/opt/newest-python/bin
+RUN micromamba create --yes --override-channels -c conda-forge -p /opt/programs nodejs=26 oauth2-proxy python=3.15 \
+    && ln -s /opt/programs/bin/python3 /usr/local/bin/python3
+ENV PATH=$PATH:/opt/programs/bin
 RUN npm install --global renovate@44.121.2
 
 # The runner's user owns the checkout. Some tests look for the pinned kubectl on PATH.

@@ -119,7 +119,7 @@ class Benchmark:
         except DESCRIPTIVE_ERRORS as error:
             print(f"{self._parser.prog}: {error}", file=sys.stderr)
             return 1
-        except (KeyboardInterrupt, Interrupted):
+        except KeyboardInterrupt, Interrupted:
             print("interrupted; earlier results are kept", file=sys.stderr)
             return 130
         finally:

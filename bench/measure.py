@@ -13,13 +13,11 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from tests.harness.kubectl import CommandError as KubectlError
 from tests.harness.processes import ProcessDiedError
 from tests.harness.toolchain import MissingToolError
-
-T = TypeVar("T")
 
 _PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")
 SAMPLE_INTERVAL_SECONDS = 0.02
@@ -71,7 +69,7 @@ def record_errors(label: str, problems: list[str]) -> Iterator[None]:
         progress(problems[-1])
 
 
-def run_interleaved(
+def run_interleaved[T](
     candidates: Mapping[str, Callable[[], T]],
     runs: int,
     *,
@@ -284,7 +282,7 @@ def resident_bytes(pid: int) -> int:
     """Return the resident memory of a process in bytes, or 0 if it has exited."""
     try:
         return int(Path(f"/proc/{pid}/statm").read_text().split()[1]) * _PAGE_BYTES
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return 0
 
 

@@ -17,13 +17,10 @@ from pathlib import Path
 
 from tests import skips
 from tests.docs.doc_examples import Example, every_example
-from tests.repository import GIT_ENVIRONMENT, clone, git
+from tests.repository import GIT_ENVIRONMENT, SYSTEM_PATH, clone, git
 
 NEEDS_HELM = "--directory examples/helm"
 """Identifies the example that a new computer cannot run. `tests/argocd_repository/guide_test.py` runs it."""
-
-SYSTEM_PATH = "/usr/bin:/bin"
-"""The distribution's own programs: its Python, and no Go from an upstream archive."""
 
 _MARKER = "=== README example"
 _USER_SETTINGS = ("VIRTUAL_ENV", "PYTHON", "MAKE", "XDG_", "GOCACHE", "GOMODCACHE", "GOPATH", "GOROOT")

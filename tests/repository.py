@@ -13,6 +13,9 @@ ROOT = Path(__file__).parent.parent
 SERVICE_EXAMPLE = ROOT / "examples" / "team_service"
 NOVACRON = (sys.executable, "-m", "charts_py.cli")
 
+SYSTEM_PATH = f"{sys.base_prefix}/bin:/usr/bin:/bin"
+"""What a new computer has: Python and the distribution's programs, but no Go from an upstream archive."""
+
 GIT_ENVIRONMENT = {
     **{f"GIT_{who}_NAME": "test" for who in ("AUTHOR", "COMMITTER")},
     **{f"GIT_{who}_EMAIL": "test@novacron.example" for who in ("AUTHOR", "COMMITTER")},

@@ -8,7 +8,7 @@ what is up to date.
 
 With ``NOVACRON_DOWNLOAD_TOOLS=1``, `download_binaries.py` first provides the tools that have official builds.
 
-This script uses only the standard library, so any Python >= 3.11 can run it before anything is installed.
+This script uses only the standard library, so Python can run it before anything is installed.
 """
 
 from __future__ import annotations

@@ -41,9 +41,6 @@ def violations(source: str) -> Iterator[ast.Attribute]:
 def _called_functions(call: ast.Call) -> list[ast.expr]:
     if _last_name(call.func) in _TAKE_FUNCTIONS:
         return call.args
-    # In Python 3.11, which mypy checks against, only `os.DirEntry` has this parameter.
-    if any(keyword.arg == "follow_symlinks" for keyword in call.keywords):
-        return []
     return [call.func]
 
 

@@ -13,7 +13,7 @@ from tools.check_path_methods import main, violations
         ("path_checks.exists(path)", 0),
         ("asyncio.to_thread(path_checks.is_dir, path)", 0),
         ("print(entry.is_file)", 0),
-        ("entry.is_dir(follow_symlinks=False)", 0),
+        ("path.is_dir(follow_symlinks=False)", 1),
         ("entry.is_symlink()  # os.DirEntry", 0),
     ],
 )

@@ -21,7 +21,7 @@ jobs:
       matrix:
         include:
           - {job: run, command: bash .ci/run}
-          - {job: pythons, command: make test-pythons}
+          - {job: image-python, command: make test-image-python}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     env:
@@ -33,11 +33,10 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
         with:
-          # The last version becomes python3. The images use 3.13, and the quick tests also run on the newest.
+          # The last version becomes python3. The images use 3.13.
           python-version: |
-            3.14
             3.13
-            3.11
+            3.15
       # tools/build.py replaces only the outdated binaries of an older cache.
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
@@ -61,7 +60,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - run: python -m pip install './charts_py[synth]'
       - name: Create and generate a repository outside the checkout
         working-directory: ${{ runner.temp }}

@@ -22,10 +22,10 @@ jobs:
           - {arch: arm64, runner: ubuntu-24.04-arm}
     runs-on: ${{ matrix.runner }}
     # The images are built from Debian packages, so apt must be configured with Debian's mirrors.
-    container: debian:trixie
+    container: python:3.15-trixie
     timeout-minutes: 30
     steps:
-      - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git make python3-venv
+      - run: apt-get update
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
@@ -52,6 +52,9 @@ jobs:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
+      - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
+        with:
+          python-version: "3.15"
       - run: make wheels docs
       - name: Install each wheel, and check its version and commit
         run: |
@@ -128,6 +131,9 @@ jobs:
           pattern: images-*
           path: .novacron/built
       - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
+      - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
+        with:
+          python-version: "3.15"
       - run: make env
       - name: Combine amd64 and arm64 into multi-arch images
         run: .venv/bin/python -m images join .novacron/built/images-amd64 .novacron/built/images-arm64

@@ -27,7 +27,9 @@ def matches_directory(pattern: str, path: str) -> bool:
     """Match like the Git directory generator, in which `*` matches within one path segment."""
     pattern_segments = _in_python_syntax(pattern).split("/")
     segments = path.split("/")
-    return len(pattern_segments) == len(segments) and all(map(fnmatchcase, segments, pattern_segments))
+    return len(pattern_segments) == len(segments) and all(
+        map(fnmatchcase, segments, pattern_segments, strict=True)
+    )
 
 
 def matches_pathspec(pattern: str, path: str) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
@@ -12,6 +11,7 @@ from charts_py.causes.app_patches import AppPatch, AppPatches
 from charts_py.causes.app_sources import overlaps
 from charts_py.causes.explain import Origin, Row
 from charts_py.causes.findings import setting_for_field
+from charts_py.contract.grouping import common_prefix
 from charts_py.contract.region import Region
 
 _RESOURCES: Final = re.compile(r"containers\[0\]\.resources(\..+)")
@@ -30,7 +30,7 @@ def with_app_overrides(rows: Sequence[Row], regions: Iterable[Region], root: Pat
         if not shown:
             continue
 
-        query = ".".join(os.path.commonprefix(shown))  # noqa: RUF071 - these are lists of keys
+        query = ".".join(common_prefix(shown))
         for patch in patches.in_region(region):
             if row := _row_of(patch, prefix, query, result.keys(), root):
                 result[row.path] = row

@@ -69,7 +69,7 @@ class SourceText:
         try:
             with warnings.catch_warnings(action="ignore"):
                 return context_by_line(ast.parse("\n".join(self.lines)))
-        except (SyntaxError, ValueError, RecursionError, MemoryError):
+        except SyntaxError, ValueError, RecursionError, MemoryError:
             return {}
 
     @cached_property

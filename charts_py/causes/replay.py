@@ -10,7 +10,7 @@ from dataclasses import replace
 from functools import cache, cached_property, partial
 from itertools import chain
 from pathlib import Path as FilePath
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from charts_py.causes.setting_changes import SettingChange, transplant_setting
 from charts_py.contract.manifest import Manifest, ObjectId
@@ -31,7 +31,6 @@ from charts_py.resources.additions import is_omitted, with_additions
 from charts_py.resources.argocd import argocd
 
 Objects = Mapping[ObjectId, Manifest]
-_T = TypeVar("_T")
 
 _GENERATOR_ERRORS: Final = (
     ArithmeticError,
@@ -189,7 +188,7 @@ class Replay:
         return {ObjectId.of(manifest): manifest for manifest in chain.from_iterable(files)}
 
 
-def _cached(results: list[tuple[Region, _T]], region: Region, build: Callable[[Region], _T]) -> _T:
+def _cached[T](results: list[tuple[Region, T]], region: Region, build: Callable[[Region], T]) -> T:
     """Return `build(region)`, once for equal regions, because most edits leave most regions unchanged."""
     for other, result in results:
         if other == region:

@@ -299,7 +299,7 @@ def _restore_order(original: Any, result: Any) -> Any:
         }
         return ordered | {key: value for key, value in result.items() if key not in original}
     if isinstance(original, list) and isinstance(result, list):
-        return [*map(_restore_order, original, result), *result[len(original) :]]
+        return [*map(_restore_order, original, result, strict=False), *result[len(original) :]]
     return original if isinstance(original, float) and original == result else result
 
 

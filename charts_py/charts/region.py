@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache
-from typing import ClassVar, Literal, TypeVar
+from typing import ClassVar, Literal
 
 import cdk8s
 import constructs
@@ -22,8 +22,6 @@ from charts_py.contract.region import Region
 from charts_py.resources.region_layers import LAYERS
 from charts_py.validation.checks.custom_rules import CustomRule, Violation
 
-_Subject = TypeVar("_Subject", Region, Mapping[str, Sequence[Manifest]])
-
 
 def _create(construct: constructs.Construct, *arguments: object, **props: object) -> None:
     """Call the JavaScript constructor of a cdk8s class, with props in camel case.
@@ -34,9 +32,9 @@ def _create(construct: constructs.Construct, *arguments: object, **props: object
     jsii.create(type(construct), construct, [*arguments, set_props])
 
 
-def _id_and_subject(
-    positional: str | _Subject | None, id: str | None, subject: _Subject | None, keyword: str
-) -> tuple[str | None, _Subject]:
+def _id_and_subject[Subject: (Region, Mapping[str, Sequence[Manifest]])](
+    positional: str | Subject | None, id: str | None, subject: Subject | None, keyword: str
+) -> tuple[str | None, Subject]:
     """Resolve a chart's second argument, which is either its ID or the value of `keyword`."""
     if isinstance(positional, str):
         is_repeated, id = id is not None, positional

@@ -64,7 +64,7 @@ def check(job: Job) -> bool:
 def _read_warnings(json_output: bytes) -> list[WarningEntry]:
     try:
         return read_entries(mapping(json.loads(json_output)))
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         text = "novacron synth --json printed no valid JSON, so its warnings are unknown. Run it locally."
         return [WarningEntry(text, text)]
 

@@ -55,7 +55,7 @@ def to_output(warnings: SynthWarnings) -> str:
 def from_output(output: str) -> SynthWarnings:
     try:
         return msgspec.json.decode(output or "{}", type=SynthWarnings)
-    except (msgspec.DecodeError, UnicodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeError, RecursionError:
         return SynthWarnings(new=["The warnings are unreadable. See the summary of the job manifests."])
 
 

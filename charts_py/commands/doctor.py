@@ -129,8 +129,8 @@ def _local_checks(directory: Path) -> Iterator[Check]:
     yield Check(
         name="python",
         found=platform.python_version(),
-        ok=sys.version_info >= (3, 11),
-        advice="install Python 3.11 or newer",
+        ok=sys.version_info >= (3, 15),
+        advice="install Python 3.15 or newer",
     )
     installed = {name: version for name in _DISTRIBUTIONS if (version := package_version(name))}
     for package in _PACKAGES:
@@ -199,7 +199,7 @@ def _check_program(name: str, *, needed: bool = True, advice: str) -> Check:
 def _first_line(command: list[str]) -> str | None:
     try:
         result = subprocess.run(command, capture_output=True, text=True, timeout=20, check=False)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return None
     lines = result.stdout.splitlines()
     return lines[0].strip() if result.returncode == 0 and lines else None

@@ -114,7 +114,7 @@ def _problem(program: str) -> str | None:
         return f"{program} is not installed"
     try:
         subprocess.run([program, "info"], capture_output=True, timeout=_INFO_TIMEOUT_SECONDS, check=True)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return f"`{program} info` fails ({_START_ADVICE[program]})"
     return None
 

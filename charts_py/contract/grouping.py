@@ -1,17 +1,20 @@
-"""Group values by a key."""
+"""Group values by a key, and find what they have in common."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable
-from typing import TypeVar
-
-_T = TypeVar("_T")
-_K = TypeVar("_K", bound=Hashable)
+from itertools import takewhile
 
 
-def group_by(values: Iterable[_T], key: Callable[[_T], _K]) -> dict[_K, list[_T]]:
+def group_by[T, K: Hashable](values: Iterable[T], key: Callable[[T], K]) -> dict[K, list[T]]:
     """Group values by key, in the order of their first appearance."""
-    groups: dict[_K, list[_T]] = {}
+    groups: dict[K, list[T]] = {}
     for value in values:
         groups.setdefault(key(value), []).append(value)
     return groups
+
+
+def common_prefix[T: Hashable](sequences: Iterable[Iterable[T]]) -> list[T]:
+    """Return the items with which every sequence starts."""
+    columns = takewhile(lambda column: len(set(column)) == 1, zip(*sequences, strict=False))
+    return [column[0] for column in columns]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Literal
 
 from charts_py.contract.accessors import mappings, string_map, text, texts, value_at
 
@@ -37,23 +37,20 @@ def matches(selector: Selector, labels: Mapping[str, str]) -> bool:
     return True
 
 
-_Value = TypeVar("_Value")
-
-
-class Index(Generic[_Value]):
+class Index[Value]:
     """Finds the selectors that match a pod without trying all selectors of its namespace."""
 
     def __init__(self) -> None:
         self._keys: dict[str, dict[tuple[str, ...], None]] = {}
         """For each namespace, the distinct sets of keys in `matchLabels`. A namespace has few of them."""
-        self._entries: dict[tuple[str, tuple[object, ...]], list[tuple[Selector, _Value]]] = {}
+        self._entries: dict[tuple[str, tuple[object, ...]], list[tuple[Selector, Value]]] = {}
 
-    def add(self, namespace: str, selector: Selector, value: _Value) -> None:
+    def add(self, namespace: str, selector: Selector, value: Value) -> None:
         required = sorted(string_map(selector, "matchLabels").items())
         self._keys.setdefault(namespace, {})[tuple(key for key, _ in required)] = None
         self._entries.setdefault((namespace, tuple(required)), []).append((selector, value))
 
-    def matching(self, namespace: str, labels: Mapping[str, str]) -> Iterator[_Value]:
+    def matching(self, namespace: str, labels: Mapping[str, str]) -> Iterator[Value]:
         """Yield the value of each selector in the namespace that matches the labels."""
         for keys in self._keys.get(namespace, ()):
             pairs = tuple((key, text(labels, key)) for key in keys)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from charts_py.contract.finding import Finding
 from charts_py.contract.region import Region
@@ -15,8 +15,6 @@ from charts_py.fleet.schema_problems import describe_node
 from charts_py.fleet.suggestions import closest_match
 from charts_py.fleet.typed_values import Mismatch, convert, dataclass_schema
 from charts_py.inputs.positions import Node
-
-T = TypeVar("T")
 
 
 class ValuesError(FleetError):
@@ -39,7 +37,7 @@ class FleetValues(dict[str, Any]):
     """The JSON Schema of the dataclass that the app has read these values into."""
 
 
-def read_values(region: Region, cls: type[T]) -> T:
+def read_values[T](region: Region, cls: type[T]) -> T:
     """Return the `values` of a region, with defaults and overrides merged, as an instance of your dataclass.
 
     Each key is the name of a field. A field can be a `str`, `int`, `float`, `bool`, `Literal`, `Enum`, `Any`

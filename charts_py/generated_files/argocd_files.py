@@ -126,7 +126,7 @@ def _rollout_applications(content: bytes) -> dict[ObjectId, Manifest]:
     try:
         applications = rollout.from_jsonnet(content.decode(errors="replace"))
         return {ObjectId.of(application): application for application in applications}
-    except (AttributeError, KeyError, TypeError, RecursionError):
+    except AttributeError, KeyError, TypeError, RecursionError:
         return {}
 
 

@@ -29,7 +29,7 @@ def parse_objects(content: bytes | None) -> Mapping[ObjectId, Manifest] | None:
     manifests = [document.value for document in documents if document.value]
     try:
         by_identity = {_identity(manifest): manifest for manifest in manifests}
-    except (AttributeError, KeyError, TypeError):
+    except AttributeError, KeyError, TypeError:
         return None
     return by_identity if len(by_identity) == len(manifests) else None
 
@@ -44,5 +44,5 @@ def _identity(manifest: Manifest) -> ObjectId:
 def parse_json(content: str | bytes) -> Any:
     try:
         return json.loads(content)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None

@@ -150,7 +150,7 @@ def _with_keep_policy(name: str, content: bytes) -> bytes:
         manifest = load_value(content)
         annotations = manifest["metadata"].setdefault("annotations", {})
         annotations.setdefault("helm.sh/resource-policy", "keep")
-    except (YamlError, AttributeError, KeyError, TypeError):
+    except YamlError, AttributeError, KeyError, TypeError:
         raise _invalid_file(name) from None
     return to_yaml(manifest, "Helm keeps this object on uninstall, because deleting it would delete data.")
 
@@ -181,7 +181,7 @@ def _without_argocd_ownership(name: str, content: bytes) -> bytes:
         annotations = manifest["metadata"].get("annotations", {})
         for key in keys:
             annotations.pop(key, None)
-    except (YamlError, AttributeError, KeyError, TypeError):
+    except YamlError, AttributeError, KeyError, TypeError:
         raise _invalid_file(name) from None
     if not annotations:
         manifest["metadata"].pop("annotations", None)

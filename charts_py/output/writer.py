@@ -55,7 +55,7 @@ def plan_all_writes(
     replaceable: Mapping[str, Collection[str]],
     *,
     processes: int,
-) -> Generator[WritePlan, None, None]:
+) -> Generator[WritePlan]:
     """Yield the result of `plan_writes` for each output directory and its desired content, in order."""
 
     def plan_without_content(output_dir: str) -> WritePlan:

@@ -180,7 +180,7 @@ def without_external_schemas(files: Mapping[str, bytes], depth: int = 0) -> dict
 def _refers_elsewhere(schema: bytes) -> bool:
     try:
         nodes = walk_mappings(json.loads(schema))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return True
     keys = ("$ref", "$dynamicRef", "$recursiveRef", "$schema")
     references = [text(node, key) for _, node in nodes for key in keys]

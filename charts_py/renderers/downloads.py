@@ -77,7 +77,7 @@ def _configured_alias(repository: str, helm: Callable[..., bytes]) -> str:
     """Return the name under which `helm repo add` stored a URL. Helm finds credentials only by that name."""
     try:
         configured = json.loads(helm("repo", "list", "--output=json"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""  # Helm fails if the list is empty.
     return next(
         (text(each, "name") for each in configured if text(each, "url").rstrip("/") == repository), ""

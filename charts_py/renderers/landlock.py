@@ -96,7 +96,7 @@ def confine_this_thread(access: Access) -> None:
 def _allow(ruleset: int, path: Path, rights: int) -> None:
     try:
         descriptor = os.open(path, os.O_PATH)
-    except (FileNotFoundError, PermissionError):
+    except FileNotFoundError, PermissionError:
         return  # Each distribution has only some of the system directories.
 
     try:

@@ -6,19 +6,17 @@ import threading
 from collections.abc import Callable, Iterable
 from concurrent.futures import CancelledError, Future, ThreadPoolExecutor, wait
 from contextvars import ContextVar
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 from charts_py.contract.program import cpus
 
 POLL_SECONDS: Final = 0.1
 """How long a thread may wait before it calls `raise_if_cancelled` again."""
 
-_Item = TypeVar("_Item")
-_Value = TypeVar("_Value")
 _cancellation: Final[ContextVar[threading.Event | None]] = ContextVar("cancellation", default=None)
 
 
-def map_in_threads(function: Callable[[_Item], _Value], items: Iterable[_Item]) -> list[_Value]:
+def map_in_threads[Item, Value](function: Callable[[Item], Value], items: Iterable[Item]) -> list[Value]:
     """Call a function for each item, with one thread for each CPU.
 
     Only the main thread receives Ctrl-C. It then cancels the other threads, and waits until they have killed
@@ -39,29 +37,29 @@ def raise_if_cancelled() -> None:
         raise CancelledError
 
 
-def call_cancellably(function: Callable[[], _Value]) -> _Value:
+def call_cancellably[Value](function: Callable[[], Value]) -> Value:
     """Call a function that blocks. It must write no files, because a cancellation abandons it."""
-    result: Future[_Value] = Future()
+    result: Future[Value] = Future()
     threading.Thread(target=_resolve, args=(result, function), daemon=True).start()
     while not wait([result], POLL_SECONDS).done:
         raise_if_cancelled()
     return result.result()
 
 
-class Once(Generic[_Value]):
+class Once[Value]:
     """Computes each key's value once, even if several threads request it. Failures are remembered too."""
 
     def __init__(self) -> None:
-        self._results: dict[Any, Future[_Value]] = {}
+        self._results: dict[Any, Future[Value]] = {}
 
-    def get(self, key: Any, compute: Callable[[], _Value]) -> _Value:
-        result: Future[_Value] = Future()
+    def get(self, key: Any, compute: Callable[[], Value]) -> Value:
+        result: Future[Value] = Future()
         if self._results.setdefault(key, result) is result:
             _resolve(result, compute)
         return self._results[key].result()
 
 
-def _resolve(result: Future[_Value], compute: Callable[[], _Value]) -> None:
+def _resolve[Value](result: Future[Value], compute: Callable[[], Value]) -> None:
     try:
         result.set_result(compute())
     except BaseException as error:  # Other threads wait for the result.

@@ -73,7 +73,7 @@ def read(cluster: Cluster, *, may_be_unreadable: bool = False) -> Ledger:
                 fields = json.loads(value)
                 entry = Entry(**{**fields, "progress": Progress.from_json(fields["progress"])})
                 ledger.entries[entry.progress.id] = entry
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             _refuse_unless(may_be_unreadable)
 
     # With --start-over, an earlier release writes its own format beside our entries.
@@ -82,7 +82,7 @@ def read(cluster: Cluster, *, may_be_unreadable: bool = False) -> Ledger:
             entry = _convert(cluster, ledger.stored)
             entry.progress.number = ledger.next_number
             ledger.entries[entry.progress.id] = entry
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             _refuse_unless(may_be_unreadable)
     return ledger
 

@@ -105,4 +105,4 @@ def strictly_equal(old: Any, new: Any) -> bool:
         return False
     if isinstance(old, dict):
         return all(strictly_equal(value, new[key]) for key, value in old.items())
-    return not isinstance(old, list) or all(map(strictly_equal, old, new))
+    return not isinstance(old, list) or all(map(strictly_equal, old, new, strict=True))

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.review.model import Effect, ObjectReview
 from charts_py.review.region_objects import RegionObjects
-
-_Index = TypeVar("_Index")
 
 
 class ClusterChange:
@@ -87,8 +85,8 @@ class ClusterChange:
             ):
                 yield review.old
 
-    def index(self, build: Callable[[ClusterChange], _Index]) -> _Index:
+    def index[Index](self, build: Callable[[ClusterChange], Index]) -> Index:
         """Return `build(self)`, computed once, so that a rule does not scan the cluster for each object."""
         if build not in self._indexes:
             self._indexes[build] = build(self)
-        return cast("_Index", self._indexes[build])
+        return cast("Index", self._indexes[build])

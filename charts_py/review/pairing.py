@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.objects import option_values
@@ -63,27 +63,25 @@ class ClusterObject:
         return options.get("ServerSideApply") != "true"
 
 
-AnyObject = TypeVar("AnyObject", bound=ClusterObject)
-Object_co = TypeVar("Object_co", bound=ClusterObject, covariant=True)
-
-
 @dataclass(frozen=True)
-class Pair(Generic[Object_co]):
+class Pair[Object: ClusterObject]:
     """An object before and after the change. `old` or `new` is None if it is added or removed."""
 
-    old: Object_co | None
-    new: Object_co | None
+    old: Object | None
+    new: Object | None
     changes_owner: bool = False
     """Whether it stays in its cluster, and its old Application no longer has it."""
 
     @property
-    def latest(self) -> Object_co:
+    def latest(self) -> Object:
         latest = self.new or self.old
         assert latest is not None
         return latest
 
 
-def pair_objects(old: Iterable[AnyObject], new: Iterable[AnyObject]) -> Iterator[Pair[AnyObject]]:
+def pair_objects[AnyObject: ClusterObject](
+    old: Iterable[AnyObject], new: Iterable[AnyObject]
+) -> Iterator[Pair[AnyObject]]:
     """Yield the pairs of the objects that a change can affect."""
     old_by_key, new_by_key = group_by(old, lambda each: each.key), group_by(new, lambda each: each.key)
     for key in new_by_key | old_by_key:
@@ -106,7 +104,7 @@ def _same_origin(old: ClusterObject, new: ClusterObject) -> bool:
     return old.path == new.path and old.owner_key == new.owner_key
 
 
-def _pair_definitions(
+def _pair_definitions[AnyObject: ClusterObject](
     old: Sequence[AnyObject], new: Sequence[AnyObject]
 ) -> Iterator[tuple[AnyObject | None, AnyObject | None]]:
     """Pair the definitions of one object, by file where possible. There is usually one in each revision.

@@ -10,7 +10,7 @@ from charts_py.contract.argocd.objects import sync_phases
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.risks import RiskRule
 from charts_py.renderers.random_marks import RANDOM
-from charts_py.review.pairing import AnyObject, ClusterObject
+from charts_py.review.pairing import ClusterObject
 
 OFTEN_REPEATED: Final = ("CustomResourceDefinition", "Namespace")
 """Several apps of one cluster often define the same object of these kinds."""
@@ -22,7 +22,7 @@ def has_unknown_name(definition: ClusterObject) -> bool:
     return "generateName" in definition.manifest["metadata"] or RANDOM in name or has_placeholder(name)
 
 
-def distinct_versions(definitions: Iterable[AnyObject]) -> list[AnyObject]:
+def distinct_versions[AnyObject: ClusterObject](definitions: Iterable[AnyObject]) -> list[AnyObject]:
     """Return the differing definitions that Argo CD syncs, given those of one object in one source."""
     versions: list[AnyObject] = []
     for definition in definitions:

@@ -71,7 +71,7 @@ def _marked(value: Any, steps: KeyPath) -> Any:
         return value.replace(RANDOM, PREVIOUS) if isinstance(value, str) else value
     try:
         child = value[steps[0]]
-    except (LookupError, TypeError):
+    except LookupError, TypeError:
         return value  # The field belongs to an object of the same name in another namespace.
     result = copy(value)
     result[steps[0]] = _marked(child, steps[1:])

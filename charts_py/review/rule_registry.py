@@ -18,18 +18,12 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from functools import cache
 from types import ModuleType
-from typing import Final, TypeVar
+from typing import Final
 
 from charts_py.contract.finding import Finding
 from charts_py.review import rules
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import ObjectReview
-
-_Detector = TypeVar(
-    "_Detector",
-    bound=Callable[[ObjectReview], Iterator[Finding]]
-    | Callable[[ObjectReview, ClusterChange], Iterator[Finding]],
-)
 
 
 class Event(Enum):
@@ -54,19 +48,28 @@ class Rule:
 _DECLARED: Final[list[Rule]] = []
 
 
-def on_apply(detect: _Detector) -> _Detector:
+def on_apply[
+    Detector: Callable[[ObjectReview], Iterator[Finding]]
+    | Callable[[ObjectReview, ClusterChange], Iterator[Finding]]
+](detect: Detector) -> Detector:
     """Run the rule for each object that is created or updated."""
     _DECLARED.append(Rule(Event.APPLY, detect))
     return detect
 
 
-def on_prune(detect: _Detector) -> _Detector:
+def on_prune[
+    Detector: Callable[[ObjectReview], Iterator[Finding]]
+    | Callable[[ObjectReview, ClusterChange], Iterator[Finding]]
+](detect: Detector) -> Detector:
     """Run the rule for each object that Argo CD deletes."""
     _DECLARED.append(Rule(Event.PRUNE, detect))
     return detect
 
 
-def on_leave(detect: _Detector) -> _Detector:
+def on_leave[
+    Detector: Callable[[ObjectReview], Iterator[Finding]]
+    | Callable[[ObjectReview, ClusterChange], Iterator[Finding]]
+](detect: Detector) -> Detector:
     """Run the rule for each object that is removed from Git but stays in the cluster."""
     _DECLARED.append(Rule(Event.LEAVE, detect))
     return detect

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
-from typing import Any, Generic
+from typing import Any
 
 from charts_py.contract.argocd import pruning
 from charts_py.contract.argocd.application import ArgoApplication
@@ -15,7 +15,7 @@ from charts_py.inputs.positions import KeyPath
 from charts_py.review.change import Change, changes
 from charts_py.review.ignored_differences import sync_note
 from charts_py.review.model import ORPHANED, Effect, ObjectReview, Removal
-from charts_py.review.pairing import AnyObject, ClusterObject, Object_co, Pair
+from charts_py.review.pairing import ClusterObject, Pair
 from charts_py.review.rotations import ROTATION_RISK, rotated_fields, with_previous_values
 from charts_py.review.rules.applications import EMPTIED_RISK, delete_hook_risks
 
@@ -73,10 +73,10 @@ def _removal(outcome: pruning.Outcome, option: str) -> Removal:
 
 
 @dataclass(frozen=True, kw_only=True)
-class ChangedObject(Generic[Object_co]):
+class ChangedObject[AnyObject: ClusterObject]:
     """The review of a pair, with what its verdict needs from the sources."""
 
-    pair: Pair[Object_co]
+    pair: Pair[AnyObject]
     review: ObjectReview
     fingerprint: str
     """Equal for two objects if their changes, or their added or removed manifests, are equal."""
@@ -84,13 +84,13 @@ class ChangedObject(Generic[Object_co]):
     disproved: RiskRule | None = None
     """A risk that the object suggests, and that its sources rule out."""
 
-    def with_facts(self, *risks: Finding, **facts: Any) -> ChangedObject[Object_co]:
+    def with_facts(self, *risks: Finding, **facts: Any) -> ChangedObject[AnyObject]:
         """Add risks, and set fields of the review."""
         review = replace(self.review, known_risks=(*self.review.known_risks, *risks), **facts)
         return replace(self, review=review)
 
 
-def review_pairs(
+def review_pairs[AnyObject: ClusterObject](
     pairs: Iterable[Pair[AnyObject]], fate_of: Callable[[AnyObject, AnyObject | None], Fate]
 ) -> Iterator[ChangedObject[AnyObject]]:
     """Yield a review for each pair. `fate_of` gets both versions of an object that leaves its Application."""

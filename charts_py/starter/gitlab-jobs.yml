@@ -11,7 +11,7 @@
 #
 # To update this file, delete it, run `novacron init --ci gitlab`, and use `git diff` to restore your own changes.
 .novacron-job__SUFFIX__:
-  image: python:3.13
+  image: python:3.15
   timeout: 20m
   interruptible: true
   # A default script, cache or service could run the merge request's code next to the token.

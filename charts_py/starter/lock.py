@@ -36,9 +36,9 @@ def constraints(requirements: Iterable[str]) -> str:
 
 
 def _python_marker(installed: metadata.Distribution) -> str:
-    """Let pip choose another version on a supported Python (3.11 or later) that cannot install this one."""
+    """Let pip choose another version on a supported Python (3.15 or later) that cannot install this one."""
     oldest = re.search(r"[>~]=\s*(3\.(\d+)[.\d]*)", str(installed.metadata.json.get("requires_python")))
-    return f'; python_full_version >= "{oldest[1]}"' if oldest and int(oldest[2]) >= 11 else ""
+    return f'; python_full_version >= "{oldest[1]}"' if oldest and int(oldest[2]) >= 15 else ""
 
 
 def _is_selected(dependency: str, requirement: str) -> bool:

@@ -101,7 +101,7 @@ class Builder:
         prevents the reuse of its `id`.
         """
 
-    def regions(self, regions: Sequence[Region]) -> Generator[BuildResult, None, None]:
+    def regions(self, regions: Sequence[Region]) -> Generator[BuildResult]:
         """Build regions without a user's app, in order. Close the generator before calling cdk8s again.
 
         A thread synthesizes the next regions while the caller validates this one, so Node works on a second

@@ -39,7 +39,7 @@ def warning_history(root: Path) -> frozenset[str]:
     """Return the digests of the last run's warnings."""
     try:
         return frozenset(mapping(json.loads((root / _WARNINGS_FILE).read_bytes())))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return frozenset()
 
 
@@ -51,7 +51,7 @@ def written_files(root: Path) -> dict[str, list[str]]:
     """Return the files that earlier runs wrote in this working tree, by output directory."""
     try:
         data = json.loads((root / _WRITTEN_FILE).read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return {}
     return {unit: list(texts(data, unit)) for unit in mapping(data)}
 

@@ -24,7 +24,7 @@ def skipped_validation_warnings(root: Path) -> list[Finding]:
 
     try:
         validations = value_at(load_value(file.read_bytes()), "validations")
-    except (OSError, YamlError):
+    except OSError, YamlError:
         return [synth_warning(f"{file} is not readable YAML, and any validations in it were skipped.")]
 
     if not validations:

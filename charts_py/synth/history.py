@@ -19,7 +19,6 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TypeVar
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.inputs import git
@@ -74,15 +73,12 @@ class Entry:
     """False for the record of its removal."""
 
 
-_E = TypeVar("_E", bound=Entry)
-
-
-def unforgotten(entries: Iterable[_E], *, forgets: bool, is_held: Callable[[_E], bool]) -> list[_E]:
+def unforgotten[E: Entry](entries: Iterable[E], *, forgets: bool, is_held: Callable[[E], bool]) -> list[E]:
     """Return the last entry of each grant or account that the next commit must declare or record.
 
     `is_held` returns whether a record outlasts `--forget-removed`, for example because of an override.
     """
-    latest: dict[Hashable, _E] = {}
+    latest: dict[Hashable, E] = {}
     needed = set()
     for entry in entries:
         key = entry.region, entry.key

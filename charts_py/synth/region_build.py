@@ -68,7 +68,7 @@ def build_regions(
 
 def _build_without_app(
     regions: Sequence[Region], get_builder: Callable[[], Builder], schemas: SchemaCheck, memo: Memo
-) -> Generator[RegionResult, None, None]:
+) -> Generator[RegionResult]:
     """Yield the results in order. In a large fleet, each process builds regions with its own Node.js."""
 
     def validated(region: Region, built: BuildResult) -> RegionResult:
@@ -81,7 +81,7 @@ def _build_without_app(
         )
         return
     with contextlib.closing(get_builder().regions(regions)) as builds:
-        yield from map(validated, regions, builds)
+        yield from map(validated, regions, builds, strict=False)
 
 
 def _build_with_app(

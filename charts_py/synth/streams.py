@@ -45,7 +45,7 @@ def print_diagnostic(text: str, stream: TextIO | None = None, *, end: str = "\n"
     try:
         terminal.write_control_codes(stream, codes)
         print(text, file=stream, end=end, flush=True)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         _redirect_to_devnull(stream)
 
 

@@ -171,7 +171,7 @@ def _fixed_wave(manifest: Manifest) -> int | None:
         return 0 if is_sops_encrypted(manifest) else None
     try:
         return int(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return 0
 
 

@@ -29,7 +29,7 @@ def git_files(root: Path) -> GitFiles:
         for name in ("index.lock", "HEAD", "MERGE_HEAD", "packed-refs", "reftable/tables.list", *branch):
             arguments += ["--git-path", name]
         located = git_output(root, "rev-parse", *arguments)
-    except (UserError, OSError):
+    except UserError, OSError:
         return GitFiles(frozenset(watches))
     lock, *files = (root / line for line in located.splitlines())
     watches.update(Watch("file", os.path.normpath(file)) for file in files)

@@ -124,10 +124,10 @@ def _status(path: str) -> os.stat_result | None:
     """Return the status of a link's target, of a broken link itself, or None if the path does not exist."""
     try:
         return os.stat(path)  # noqa: PTH116 - pathlib would double the time of a scan
-    except (OSError, ValueError):
+    except OSError, ValueError:
         try:
             return os.lstat(path)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
 
 

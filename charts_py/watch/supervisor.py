@@ -40,7 +40,7 @@ class Report:
     seconds: float
 
 
-def watch(request: Request, progress: Progress) -> Generator[Report, None, None]:
+def watch(request: Request, progress: Progress) -> Generator[Report]:
     """Run synth now and after every change. Closing the generator stops the worker."""
     supervisor = _Supervisor(request, progress)
     try:

@@ -60,7 +60,7 @@ class WorkerProcess:
         """Return the next message, or None after the timeout. If the worker has exited, return `Finished`."""
         try:
             message = self._connection.recv() if self._connection.poll(timeout_seconds) else None
-        except (EOFError, OSError):
+        except EOFError, OSError:
             message = Finished(outcome=self._exit_failure(), is_crash=True)
         if isinstance(message, Finished):
             self.is_writing = False

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from http import HTTPStatus
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import aiohttp
 from aiohttp import web
@@ -45,8 +45,6 @@ _DOWNLOAD_RESPONSE_HEADERS: Final = (
 
 _READ_METHODS: Final = ("GET", "HEAD")
 _CHUNK_BYTES: Final = 1 << 20
-
-_T = TypeVar("_T")
 
 
 class ReplicaStoreClient:
@@ -90,15 +88,15 @@ class ReplicaStoreClient:
         await self._session.close()
         await self._streaming_session.close()
 
-    async def request(
+    async def request[T](
         self,
         method: str,
         path: str,
-        model: type[_T],
+        model: type[T],
         *,
         query: Mapping[str, str] | None = None,
         json_body: Mapping[str, Any] | None = None,
-    ) -> tuple[int, _T]:
+    ) -> tuple[int, T]:
         """Send a request, and return the status and the decoded body. An empty body is decoded as null."""
         async with (
             self._request_context(method, path) as (address, headers),

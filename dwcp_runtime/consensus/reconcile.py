@@ -7,7 +7,7 @@ import logging
 import time
 from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from dwcp_runtime.consensus.agent_state import AgentState
 from dwcp_runtime.consensus.cluster_recorder import ClusterRecorder
@@ -28,7 +28,6 @@ from dwcp_runtime.process import logs
 OBSERVE_INTERVAL_SECONDS: Final = 1.0
 """The interval between observations while an action or a check is running."""
 
-ResultT = TypeVar("ResultT")
 
 _log = logs.logger("consensus")
 
@@ -181,7 +180,7 @@ class Reconciler:
         )
         return True
 
-    async def _run_while_observing(self, work: Coroutine[Any, Any, ResultT]) -> ResultT:
+    async def _run_while_observing[ResultT](self, work: Coroutine[Any, Any, ResultT]) -> ResultT:
         """Run `work` while continuing to observe the cluster.
 
         An action can take two minutes, and the latest observation determines whether clients are served.

@@ -14,7 +14,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from charts_py.contract.access import http_paths
 from dwcp_runtime.consensus_client.entries import (
@@ -39,8 +39,6 @@ from dwcp_runtime.consensus_client.wire import decode_key, encode_key
 
 RETRY_SECONDS: Final = 0.1
 """The delay before a lock request is repeated."""
-
-_T = TypeVar("_T")
 
 
 class KeyValueStore(Protocol):
@@ -115,7 +113,7 @@ class Claim:
                 return int(entry["revision"])
         return None
 
-    async def _until_definite(self, step: Callable[[], Awaitable[_T]]) -> _T:
+    async def _until_definite[T](self, step: Callable[[], Awaitable[T]]) -> T:
         """Repeat a step until it has a result. Raises LeaseEndedError if the holder's lease is lost first."""
         while True:
             self.check_held()

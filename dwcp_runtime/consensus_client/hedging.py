@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine, Sequence
-from typing import Any, TypeVar
-
-_T = TypeVar("_T")
+from typing import Any
 
 
-async def first_result(
-    attempts: Sequence[Callable[[], Coroutine[Any, Any, _T]]],
+async def first_result[T](
+    attempts: Sequence[Callable[[], Coroutine[Any, Any, T]]],
     *,
     delay: float,
     tolerated: tuple[type[Exception], ...] = (),
-) -> _T:
+) -> T:
     """Return the result, or raise the error, of the attempt that finishes first. Cancel the others.
 
     Args:
@@ -23,7 +21,7 @@ async def first_result(
         tolerated: Errors after which the next attempt starts at once. The last one is raised if all fail.
     """
     waiting = list(attempts)
-    running: set[asyncio.Task[_T]] = set()
+    running: set[asyncio.Task[T]] = set()
     try:
         while True:
             if waiting:

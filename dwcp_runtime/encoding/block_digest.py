@@ -5,11 +5,11 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterable
 from functools import lru_cache
-from typing import Final, TypeAlias
+from typing import Final
 
 from blake3 import blake3
 
-Bytes: TypeAlias = bytes | bytearray | memoryview
+type Bytes = bytes | bytearray | memoryview
 
 DIGEST_BYTES: Final = 16
 """Length of a block digest. 128 bits rule out accidental collisions among all blocks of a fleet's disk

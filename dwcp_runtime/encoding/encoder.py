@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from dwcp_runtime.encoding import page_operations, zstd_frames
 from dwcp_runtime.encoding.block_digest import digest as digest_of
@@ -17,7 +17,7 @@ from dwcp_runtime.encoding.pages import PAGE, is_zero
 if TYPE_CHECKING:
     from dwcp_runtime.encoding.baseline import Baseline
 
-Encoding: TypeAlias = tuple[Codec, tuple[bytes | memoryview, ...]]
+type Encoding = tuple[Codec, tuple[bytes | memoryview, ...]]
 
 REFERENCES_ONLY: Final = 0
 """The pseudo-level that finds zero pages and references but leaves the rest uncompressed."""

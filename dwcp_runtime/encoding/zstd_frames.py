@@ -8,6 +8,7 @@ decompresses those frames, in half the time.
 
 from __future__ import annotations
 
+import sys
 import threading
 from functools import lru_cache
 from typing import Final
@@ -16,11 +17,10 @@ import zstandard
 
 from dwcp_runtime.encoding.encoded import CorruptDataError
 
-try:
+if sys.version_info >= (3, 14):
+    from compression import zstd as prefixing
+else:
     from backports import zstd as prefixing
-except ModuleNotFoundError:
-    # The same binding is part of the standard library from Python 3.14.
-    from compression import zstd as prefixing  # type: ignore[import-not-found, no-redef, unused-ignore]
 
 MAX_WINDOW: Final = 1 << 27
 """Largest window, in bytes, that a frame may require of the decoder. This is zstd's default limit."""
@@ -72,9 +72,10 @@ def compress_with_prefix(data: bytes | memoryview, prefix: bytes | memoryview, l
     The decoder needs exactly the same prefix.
     """
     dictionary = prefixing.ZstdDict(prefix, is_raw=True)
-    return prefixing.compress(
+    frame: bytes = prefixing.compress(
         data, options=_prefix_options(level, len(data) + len(prefix)), zstd_dict=dictionary.as_prefix
     )
+    return frame
 
 
 def decompress_into(

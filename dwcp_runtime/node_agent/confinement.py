@@ -7,7 +7,7 @@ import logging
 from collections.abc import Callable
 from functools import lru_cache
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from dwcp_runtime.process import logs
 from dwcp_runtime.vms.recovery_points import limits, stored_vms, vm_metadata
@@ -20,18 +20,17 @@ VOLUME_ADVICE: Final = "check the replica store's volume, and retry"
 _VOLUME_ERRORS: Final = (errno.EIO, errno.ESTALE, errno.ENOTCONN, errno.ENODEV, errno.ENXIO)
 """How a volume fails if it is detached, has shut down or has lost its server. Its data may be intact."""
 
-_T = TypeVar("_T")
 _log = logs.logger("points")
 
 
-def confined(
+def confined[T](
     directory: Path,
     vm: str,
-    view: Callable[[StoredVm], _T],
-    fallback: Callable[[StoredVm, str], _T],
+    view: Callable[[StoredVm], T],
+    fallback: Callable[[StoredVm, str], T],
     *,
     all_points: bool = False,
-) -> _T | None:
+) -> T | None:
     """Return `view` of the stored VM, or None if there is no such VM.
 
     If loading the VM or `view` fails, return `fallback` of a VM without recovery points and the problem.

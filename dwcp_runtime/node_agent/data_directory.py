@@ -154,7 +154,7 @@ class DataDirectory:
             with os.scandir(self.root / directory) as entries:
                 names = [
                     f"{directory}{entry.name}/"
-                    if entry.is_dir(follow_symlinks=False)
+                    if entry.is_dir(follow_symlinks=False)  # os.DirEntry
                     else directory + entry.name
                     for entry in entries
                     if directory or path_confinement.reserved_name(self.root, entry.name) is None

@@ -15,7 +15,7 @@ from datetime import UTC, datetime
 from http import HTTPStatus
 from itertools import islice
 from pathlib import Path
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Any, Final
 
 import msgspec
 from aiohttp import web
@@ -81,7 +81,6 @@ MARK_IN_USE_INTERVAL_SECONDS: Final = 600.0
 BAD_RANGES_SECONDS: Final = 2.0
 """How long one request searches a disk for bad ranges. The API then requests the next part."""
 
-_T = TypeVar("_T")
 _log = logs.logger("points")
 
 
@@ -456,7 +455,7 @@ class RecoveryPointRoutes:
         logs.event(_log, "drill-of-all-machines", **fields)
         return web.json_response(recovery_point_json.describe_drill(self._directory))
 
-    async def _decode_body(self, request: web.Request, body_type: type[_T], example: str) -> _T:
+    async def _decode_body[T](self, request: web.Request, body_type: type[T], example: str) -> T:
         """Decode the JSON request body as `body_type`. `example` is shown if the body is invalid."""
         try:
             return msgspec.json.decode(await self._read_body(request), type=body_type)

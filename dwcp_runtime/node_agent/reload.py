@@ -12,7 +12,7 @@ import asyncio
 import logging
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.process import logs
@@ -21,10 +21,9 @@ from dwcp_runtime.process.file_stamp import stamp
 RELOAD_INTERVAL_SECONDS: Final = 2.0
 
 _log = logs.logger("reload")
-T = TypeVar("T")
 
 
-class Reloader(Generic[T]):
+class Reloader[T]:
     """Reloads one file when it changes. `read` runs in a thread, and `apply` runs on the event loop.
 
     If `read` raises UserError, the current value stays in use, `on_failure` is called with `label`, and the

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Iterable, Mapping, MutableMapping
 from dataclasses import dataclass, field
-from typing import Final, TypeVar
+from typing import Final
 
 from charts_py.contract.processes.metrics import DEGRADED_LOSS_RATIO
 from dwcp_runtime.transport.progress import FINAL_STATES, Progress, State
@@ -27,7 +27,6 @@ DEGRADED_AFTER_CONNECTING_SECONDS: Final = 10.0
 """A transfer that has been connecting or reconnecting for this long counts as a degraded connection."""
 
 _Key = tuple[str, str, float | None]
-N = TypeVar("N", int, float)
 
 
 @dataclass(kw_only=True)
@@ -137,7 +136,7 @@ class TransferStats:
             self.outcomes[direction, progress.state.value, progress.code or ""] += 1
 
 
-def _increase(current: N, previous: N) -> N:
+def _increase[N: (int, float)](current: N, previous: N) -> N:
     """Return the increase, or zero.
 
     Counters fall only if a receiver of another version makes the sender split its file again.
@@ -145,7 +144,7 @@ def _increase(current: N, previous: N) -> N:
     return max(current - previous, type(current)(0))
 
 
-def _add_increases(
+def _add_increases[N: (int, float)](
     total: MutableMapping[tuple[str, str], N],
     direction: str,
     current: Mapping[str, N],

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from datetime import datetime
-from typing import Annotated, TypeAlias
+from typing import Annotated
 
 from msgspec import Meta
 
-Time: TypeAlias = Annotated[datetime, Meta(tz=True)]
+type Time = Annotated[datetime, Meta(tz=True)]
 """A timezone-aware time, as OpenAPI's `date-time` format requires."""

@@ -7,15 +7,13 @@ import ipaddress
 import socket
 from collections import OrderedDict
 from collections.abc import AsyncIterator, Callable, Hashable
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 IPV6_SOURCE_BITS: Final = 64
 """The prefix length that identifies an IPv6 source (RFC 6177)."""
 
 ACCEPT_RETRY_SECONDS: Final = 0.1
 """Delay before accepting again after an error, such as running out of file descriptors."""
-
-ConnectionT = TypeVar("ConnectionT", bound=Hashable)
 
 
 def source_key(host: str) -> str:
@@ -46,7 +44,7 @@ async def accept_forever(
         await asyncio.sleep(0)
 
 
-class PendingConnectionLimiter(Generic[ConnectionT]):
+class PendingConnectionLimiter[ConnectionT: Hashable]:
     """Tracks at most `limit` connections. While slots are free, one source may use all of them.
 
     When it is full, each new connection evicts the oldest connection of the source that has the most, so a

@@ -8,14 +8,12 @@ from __future__ import annotations
 import marshal
 import zlib
 from collections.abc import Iterable, Iterator
-from typing import Final, Generic, TypeVar
-
-T = TypeVar("T", bound=tuple[str | bytes | int, ...])
+from typing import Final
 
 _ITEMS_PER_CHUNK: Final = 512
 
 
-class PackedList(Generic[T]):
+class PackedList[T: tuple[str | bytes | int, ...]]:
     """An append-only list of tuples that can only be read sequentially."""
 
     def __init__(self, items: Iterable[T] = ()) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TypeVar
 
 from dwcp_runtime.encoding.block_digest import digest, root
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection, negotiate
@@ -26,8 +25,6 @@ from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from tests.fakes.transfer_ends import TransferEnds
 
 TRANSFER = bytes(range(16))
-
-Kind = TypeVar("Kind", bound=Frame)
 
 
 async def connect(
@@ -69,7 +66,7 @@ async def send(connection: FrameConnection, index: int, content: bytes) -> None:
     await connection.channel.send(encode_block(connection.stream, header, [content]), content)
 
 
-async def next_frame(connection: FrameConnection, kind: type[Kind]) -> Kind:
+async def next_frame[Kind: Frame](connection: FrameConnection, kind: type[Kind]) -> Kind:
     """Return the next frame of this kind, skipping all others."""
     async with asyncio.timeout(10):
         while True:

@@ -5,9 +5,7 @@ from __future__ import annotations
 import asyncio
 import selectors
 from collections.abc import Coroutine
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class _Selector(selectors.DefaultSelector):
@@ -27,7 +25,7 @@ class _Loop(asyncio.SelectorEventLoop):
         return 1000.0 + self._skipping_selector.skipped_seconds
 
 
-def run(work: Coroutine[Any, Any, T]) -> T:
+def run[T](work: Coroutine[Any, Any, T]) -> T:
     """Run `work` in virtual time. It must wait only for timers, not for I/O."""
     with asyncio.Runner(loop_factory=_Loop) as runner:
         return runner.run(work)

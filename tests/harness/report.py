@@ -7,9 +7,8 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Literal, TypeVar
+from typing import Literal
 
-Result = TypeVar("Result")
 Outcome = Literal["passed", "failed", "skipped"]
 
 MAX_REASON_CHARACTERS = 6000
@@ -88,7 +87,7 @@ class Report:
         self.log(f"{end - self._started_at:6.1f} s  {outcome:8} {name} ({end - start:.1f} s){detail}")
         return outcome == "passed"
 
-    def step_with_result(self, name: str, action: Callable[[], Result]) -> Result | None:
+    def step_with_result[Result](self, name: str, action: Callable[[], Result]) -> Result | None:
         """Run a step and return the result of `action`, or None if the step did not pass."""
         results: list[Result] = []
         self.step(name, lambda: results.append(action()))

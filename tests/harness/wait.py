@@ -12,9 +12,6 @@ import ssl
 import time
 import urllib.request
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
-
-Result = TypeVar("Result")
 
 POLL_INTERVAL_SECONDS = 0.25
 TIMEOUT_SECONDS = 180.0
@@ -25,7 +22,7 @@ class WaitTimeoutError(TimeoutError):
     """A condition was not met in time. The message includes the last observed state."""
 
 
-def wait_until(
+def wait_until[Result](
     description: str,
     probe: Callable[[], Result | None],
     *,
@@ -52,7 +49,7 @@ def wait_until(
         time.sleep(interval)
 
 
-async def until(
+async def until[Result](
     condition: Callable[[], Result], description: str = "the condition", *, seconds: float = TIMEOUT_SECONDS
 ) -> Result:
     """Let other tasks run until `condition` returns a true value, and return that value."""

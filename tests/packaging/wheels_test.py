@@ -25,19 +25,6 @@ for name in sys.argv[1:]:
     importlib.import_module(name)
 """
 
-# For each backport, a shim that imitates the standard library module of newer Python versions. It re-exports
-# the backport from the directory `site`.
-STDLIB_SHIMS = {
-    "backports-zstd": """
-import sys
-sys.path.append({site!r})
-from backports.zstd import *
-sys.path.pop()
-for name in [name for name in sys.modules if name.startswith("backports")]:
-    del sys.modules[name]
-"""
-}
-
 
 @pytest.fixture(scope="module")
 def wheels(tmp_path_factory):
@@ -155,7 +142,7 @@ def test_runtime_wheel_declares_its_imports_and_no_generator_dependencies(runtim
         for module, path in runtime.modules().items()
         if module != "charts_py"
         for package in {name.partition(".")[0] for name in imports_of(path)}
-        if package not in sys.stdlib_module_names | {"charts_py", "dwcp_runtime", "_typeshed", "compression"}
+        if package not in sys.stdlib_module_names | {"charts_py", "dwcp_runtime", "_typeshed", "backports"}
         and needed.isdisjoint(map(canonicalize_name, distributions.get(package, ())))
     }
     assert undeclared == set(), "add these packages to `needs` in dwcp_runtime/pyproject.toml"
@@ -181,14 +168,7 @@ def test_runtime_works_without_backports_on_newer_python_versions(wheels, tmp_pa
         for requirement in map(Requirement, runtime.requirements())
         if requirement.marker is not None
     }
-    assert conditional == STDLIB_SHIMS.keys()
-    if sys.version_info < (3, 14):
-        backports = runtime.directory / "backports"
-        (runtime.directory / "compression").mkdir()
-        (runtime.directory / "compression" / "zstd.py").write_text(
-            STDLIB_SHIMS["backports-zstd"].format(site=str(backports.resolve().parent))
-        )
-        backports.unlink()
+    assert conditional == {"backports-zstd"}
     old = b"".join(b"%07d\n" % number for number in range(100_000))
     assert transfer(runtime, tmp_path, old, "old") == old
     new = old.replace(b"77\n", b"78\n")

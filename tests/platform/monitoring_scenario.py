@@ -9,7 +9,7 @@ import urllib.request
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
@@ -30,8 +30,6 @@ from tests.platform.monitoring_failures import (
 )
 from tests.platform.monitoring_metrics import Prometheus
 from tests.platform.platform import POLL_SECONDS, TIMEOUT_SECONDS, Platform, wait_for_pods
-
-Result = TypeVar("Result")
 
 GUIDE: Final = "monitoring"
 NAMESPACE: Final = names.MONITORING_NAMESPACE
@@ -284,7 +282,7 @@ def _check_queries(kubectl: Kubectl) -> None:
     check_equal("panels without data", [needs_a_month], empty_panels)
 
 
-def _wait_for_notification(webhook: Webhook, find: Callable[[], Result | None]) -> Result:
+def _wait_for_notification[Result](webhook: Webhook, find: Callable[[], Result | None]) -> Result:
     def details() -> str:
         return f"alerts: {PROMETHEUS.query('ALERTS')}\nreceived: {webhook}"
 

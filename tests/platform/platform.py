@@ -14,7 +14,7 @@ from tests.harness.control_plane import SERVICE_CIDR
 from tests.harness.crds import CrdSet
 from tests.harness.kubectl import Kubectl
 from tests.harness.processes import Supervisor
-from tests.harness.wait import Result, wait_until
+from tests.harness.wait import wait_until
 from tests.platform import external_secrets
 from tests.platform.fleet import ENVIRONMENT, REGION, Fleet
 from tests.pods import images, network
@@ -97,7 +97,7 @@ class Platform:
             yield
 
 
-def wait_for(
+def wait_for[Result](
     description: str, probe: Callable[[], Result | None], details: Callable[[], object] = lambda: ""
 ) -> Result:
     """Call `wait_until` with the suite's timeout and interval."""

@@ -28,7 +28,7 @@ from tests.pods.delivery import deploy_example
 from tests.pods.existing_cluster import SKIPPED_STEPS, use_existing_cluster
 from tests.pods.guide_scenario import run_guide
 from tests.pods.incident_scenario import run_incidents
-from tests.pods.installation import SYSTEM_PATH, installed_novacron
+from tests.pods.installation import installed_novacron
 from tests.pods.journey_scenario import CRD_GROUPS, run_journey
 from tests.pods.policy_scenario import run_policies
 from tests.pods.release_scenario import run_release
@@ -37,6 +37,7 @@ from tests.pods.transfer_scenario import run_transfers
 from tests.pods.tutorial_scenario import run_tutorial
 from tests.pods.upgrade_scenario import QEMU, run_upgrade
 from tests.pods.without_git_scenario import run_without_git
+from tests.repository import SYSTEM_PATH
 
 SCENARIOS: Final = {
     "policies": run_policies,

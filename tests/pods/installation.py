@@ -13,10 +13,9 @@ from typing import Final
 
 from tests.docs.doc_examples import every_example
 from tests.harness.kubectl import run
-from tests.repository import ROOT, clone, git
+from tests.repository import ROOT, SYSTEM_PATH, clone, git
 
 PAGE: Final = "docs/getting-started/installation.md"
-SYSTEM_PATH: Final = "/usr/bin:/bin"
 WHEELS: Final = "wheels"
 """The directory beside the virtual environment that replaces PyPI inside the sandbox."""
 _UPSTREAM: Final = "https://github.com/novacron/novacron.git"

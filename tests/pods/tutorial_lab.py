@@ -25,12 +25,12 @@ from tests.harness.wait import wait_until
 from tests.platform import held_cluster
 from tests.platform.cluster import start_polling_argo
 from tests.pods import private_servers
-from tests.pods.installation import SYSTEM_PATH, WHEELS
+from tests.pods.installation import WHEELS
 from tests.pods.local_cluster import Cluster, host_path_volume, member_host
 from tests.pods.node import PAUSE, Node
 from tests.pods.private_servers import GIT_HOST, GIT_TOKEN, GIT_USER
 from tests.publishing import registry
-from tests.repository import GIT_ENVIRONMENT, write_program
+from tests.repository import GIT_ENVIRONMENT, SYSTEM_PATH, write_program
 
 REGION: Final = "eu-west-1"
 TIMEOUT_SECONDS: Final = 600

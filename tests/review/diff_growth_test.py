@@ -26,7 +26,9 @@ def count_calls(function, *arguments, name=""):
     """Return the number of calls of all Python functions, or of those with this name."""
     profile = cProfile.Profile(builtins=False)
     profile.runcall(function, *arguments)
-    return sum(entry.callcount for entry in profile.getstats() if name in ("", entry.code.co_name))
+    # Python 3.15 also records some built-in methods, whose `code` is a string.
+    entries = [entry for entry in profile.getstats() if not isinstance(entry.code, str)]
+    return sum(entry.callcount for entry in entries if name in ("", entry.code.co_name))
 
 
 def team(name, version, namespace="shop"):

@@ -568,8 +568,8 @@ ON_EVERY_CHANGE = [
         tools=["kubectl", "consensus", "renderers"],
     ),
     Suite(
-        name="pythons",
-        command="make test-pythons",
+        name="image-python",
+        command="make test-image-python",
         seconds=500,
         covers=[],
         tests=["."],

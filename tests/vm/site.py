@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from dwcp_runtime.vms.recovery_points import store_layout
 from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint
@@ -31,13 +31,11 @@ CHECKOUT_ENV = {"PYTHONPATH": str(CHECKOUT)}
 SCENARIOS: Final[dict[str, Callable[[Site], None]]] = {}
 """All registered scenarios, by name."""
 
-_F = TypeVar("_F", bound=Callable[..., None])
 
-
-def scenario(name: str, **options: Any) -> Callable[[_F], _F]:
+def scenario[F: Callable[..., None]](name: str, **options: Any) -> Callable[[F], F]:
     """Register the decorated function as the scenario `name`, to be called with a `Site` and `options`."""
 
-    def register(function: _F) -> _F:
+    def register(function: F) -> F:
         SCENARIOS[name] = partial(function, **options)
         return function
 

@@ -43,7 +43,7 @@ class PathPatterns:
     def reaches_into(self, directory: str) -> bool:
         """Return whether a path below a directory can match."""
         names = directory.split("/")
-        return any(all(map(fnmatchcase, names, glob.split("/"))) for glob in self._globs)
+        return any(all(map(fnmatchcase, names, glob.split("/"), strict=False)) for glob in self._globs)
 
 
 def patterns_of(manifest: Manifest, is_local: Callable[[str], bool]) -> PathPatterns:

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
 from charts_py.argocd_repository.step1_git_tree.snapshot import ancestors, parent_of
-from charts_py.contract.grouping import group_by
+from charts_py.contract.grouping import common_prefix, group_by
 from charts_py.fleet.manifest_file import SUFFIXES
 from charts_py.inputs.kustomizations import FILE_NAMES
 
@@ -61,7 +61,7 @@ def is_named_like_environment(file: str) -> bool:
 def _divergences(paths: Collection[str]) -> Iterator[str]:
     if len(paths) < 2:
         return
-    depth = len(posixpath.commonprefix([path.split("/") for path in paths]))
+    depth = len(common_prefix(path.split("/") for path in paths))
     branches = group_by(paths, lambda path: "/".join(path.split("/")[: depth + 1]))
     for branch, members in branches.items():
         yield branch

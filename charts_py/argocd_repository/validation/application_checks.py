@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import posixpath
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -19,7 +18,7 @@ from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.argocd.objects import sync_phases
 from charts_py.contract.finding import Finding
-from charts_py.contract.grouping import group_by
+from charts_py.contract.grouping import common_prefix, group_by
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.text_encoding import decode
@@ -158,7 +157,7 @@ class _InstanceChecker:
         """Of several projects with one name, choose the nearest. Each can bootstrap another Argo CD."""
 
         def proximity(project: Definition) -> int:
-            return len(posixpath.commonprefix([project.path.split("/"), application.file.split("/")]))
+            return len(common_prefix([project.path.split("/"), application.file.split("/")]))
 
         namesakes = self._projects.get(text(application.manifest, "spec", "project"))
         if not namesakes:

@@ -1,8 +1,7 @@
 """Compute independent results in forked worker processes, with the outcome of a plain loop.
 
-`ProcessPoolExecutor` does not suit this job. On Python 3.11, its workers skip `atexit` handlers, so jsii
-would not stop their Node.js. One killed worker fails all pending work, and each task's input must be
-picklable. Here, the parent process computes too, and redoes the items of a failed worker.
+`ProcessPoolExecutor` does not suit this job. One killed worker fails all pending work, and each task's input
+must be picklable. Here, the parent process computes too, and redoes the items of a failed worker.
 """
 
 from __future__ import annotations
@@ -18,15 +17,13 @@ from collections import deque
 from collections.abc import Callable, Generator, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from types import FrameType
-from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from charts_py.contract.program import cpus, memory
 
 if TYPE_CHECKING:
     from multiprocessing.connection import Connection
 
-_Item = TypeVar("_Item")
-_Result = TypeVar("_Result")
 
 _ITEMS_IN_FLIGHT: Final = 3
 """A worker has enough work until the parent, which assigns items only between its own, returns."""
@@ -46,9 +43,9 @@ def process_count(items: int, *, min_items_each: int) -> int:
     return max(1, min(count, cpus.available()))
 
 
-def parallel_map(
-    function: Callable[[_Item], _Result], items: Sequence[_Item], *, processes: int
-) -> Generator[_Result, None, None]:
+def parallel_map[Item, Result](
+    function: Callable[[Item], Result], items: Sequence[Item], *, processes: int
+) -> Generator[Result]:
     """Yield `function(item)` for each item, in order. Close the generator if you do not exhaust it.
 
     This process is one of the `processes`, and always computes the first item. The others inherit `function`,
@@ -65,7 +62,7 @@ def parallel_map(
     from multiprocessing.connection import wait  # Small inputs do not wait for this import.
 
     unassigned = deque(range(len(items)))
-    results: dict[int, _Result] = {}
+    results: dict[int, Result] = {}
     with _workers(lambda index: function(items[index]), processes - 1) as workers:
         for index, item in enumerate(items):
             while index not in results:

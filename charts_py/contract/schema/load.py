@@ -11,7 +11,7 @@ import typing
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from charts_py.contract.schema.cel import compile_rule
 from charts_py.contract.schema.json_schema import field_types, strip_optional
@@ -19,8 +19,6 @@ from charts_py.contract.schema.setting import OTHER_KEYS, declared_rules, settin
 
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance
-
-S = TypeVar("S", bound="DataclassInstance")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -30,7 +28,7 @@ class RuleViolation:
     message: str
 
 
-def load(cls: type[S], data: Mapping[str, Any]) -> S:
+def load[S: DataclassInstance](cls: type[S], data: Mapping[str, Any]) -> S:
     """Return an instance of `cls` from `data`, with defaults for absent keys. Rules are not checked."""
     fields = _fields(cls)
     if OTHER_KEYS in fields:

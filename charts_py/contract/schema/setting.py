@@ -12,15 +12,13 @@ import re
 from collections.abc import Mapping
 from dataclasses import MISSING, dataclass, field
 from functools import cache
-from typing import Any, TypeVar, dataclass_transform
+from typing import Any, dataclass_transform
 
 _METADATA_KEY = "novacron"
 OTHER_KEYS = "NAME"
 """The `key` of a field that maps each undeclared key of its class to that key's settings."""
 
 _ACRONYMS = {"url": "URL", "cidrs": "CIDRs"}
-
-_Settings = TypeVar("_Settings")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -90,7 +88,7 @@ def optional(doc: str, default_text: str | None = None, **info: Any) -> Any:
 
 
 @dataclass_transform(kw_only_default=True, frozen_default=True, field_specifiers=(setting,))
-def settings_class(cls: type[_Settings]) -> type[_Settings]:
+def settings_class[Settings](cls: type[Settings]) -> type[Settings]:
     """Create a frozen, keyword-only dataclass. Use this for a public class that has a required setting.
 
     Under `@dataclass`, type checkers take every call of `setting` for a default value.

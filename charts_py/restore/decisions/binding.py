@@ -58,7 +58,7 @@ class Inspection:
         """Return None if the volume has no inspection, or has since been given to another PVC."""
         try:
             inspection = cls(**json.loads(text(volume, "metadata", "annotations", INSPECTION_ANNOTATION)))
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             return None
         holder = mapping(volume, "spec", "claimRef")
         return inspection if not holder or holder.get("uid") == inspection.claim_uid else None

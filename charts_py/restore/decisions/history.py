@@ -77,7 +77,7 @@ def read(volume: Manifest | None) -> History | None:
         if fields.pop("format") != _FORMAT or fields["volume"] != uid(volume):
             return None
         return History(switch=Switch(**fields.pop("switch")), **fields)
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return None
 
 

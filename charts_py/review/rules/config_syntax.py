@@ -41,6 +41,6 @@ def _parses(key: str, content: str) -> bool:
             json.loads(content)
         elif key.endswith((".yaml", ".yml")):
             load_value(content)
-    except (ValueError, RecursionError, YamlError):
+    except ValueError, RecursionError, YamlError:
         return False
     return True

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import mapping, string_map, walk
@@ -28,8 +28,6 @@ REFERRING_POD: Final = "ReferringPodSpec"
 """Like POD, for `ClusterView.referring_pods`."""
 
 POD_NAME_LABEL: Final = "statefulset.kubernetes.io/pod-name"
-
-_Derived = TypeVar("_Derived")
 
 
 class _Namespace(NamedTuple):
@@ -102,11 +100,11 @@ class ClusterView:
         embedded = (embedded_pod_template(identity, manifest) for identity, manifest in self.objects)
         return (*self.pods, *filter(None, embedded))
 
-    def derived(self, build: Callable[[ClusterView], _Derived]) -> _Derived:
+    def derived[Derived](self, build: Callable[[ClusterView], Derived]) -> Derived:
         """Return an index that only some rules need. It is built once for this cluster."""
         if build not in self._derived:
             self._derived[build] = build(self)
-        result: _Derived = self._derived[build]
+        result: Derived = self._derived[build]
         return result
 
     def of_kinds(self, kinds: str) -> list[tuple[ObjectId, Manifest]]:

@@ -46,7 +46,7 @@ def findings(region: Region, manifests: Sequence[Manifest]) -> Iterator[Finding]
         for field, target in backends(identity, route):
             try:
                 backend = backend_of(by_id[target.service], target.port)
-            except (KeyError, BackendError):
+            except KeyError, BackendError:
                 continue  # Other rules report a missing Service or port.
             for kind in dict.fromkeys(_blocking_kinds(region, backend, manifests)):
                 problem = f"{kind} block the gateway's requests to port {backend.port} of {backend.service}"

@@ -4,15 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
-from typing import Generic, TypeVar
 
 from charts_py.contract.accessors import mappings, string_map, text, texts
 from charts_py.contract.selectors import Selector
 
-_Value = TypeVar("_Value")
 
-
-class LabelIndex(Generic[_Value]):
+class LabelIndex[Value]:
     """Values by their labels. `selectors.Index` serves the opposite direction.
 
     Args:
@@ -21,15 +18,15 @@ class LabelIndex(Generic[_Value]):
 
     def __init__(self, unindexed_key: str | None = None) -> None:
         self._unindexed_key = unindexed_key
-        self._values: list[_Value] = []
+        self._values: list[Value] = []
         self._positions: dict[tuple[str, str], list[int]] = {}
 
-    def add(self, labels: Mapping[str, str], value: _Value) -> None:
+    def add(self, labels: Mapping[str, str], value: Value) -> None:
         for label in labels.items():
             self._positions.setdefault(label, []).append(len(self._values))
         self._values.append(value)
 
-    def candidates(self, selector: Selector) -> Sequence[_Value]:
+    def candidates(self, selector: Selector) -> Sequence[Value]:
         """Return the values that meet the selector's narrowest requirement, in the order of `add`."""
         choices = []
         for key, allowed in _allowed_values(selector):

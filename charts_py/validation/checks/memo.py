@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
-from typing import Any, TypeVar
-
-_Result = TypeVar("_Result")
+from typing import Any
 
 
 class Memo:
@@ -18,11 +16,11 @@ class Memo:
         self._results: dict[tuple[Hashable, ...], tuple[object, Any]] = {}
         """Each result is stored with its subject, which prevents the reuse of the subject's `id`."""
 
-    def call(self, function: Callable[..., _Result], subject: object, *arguments: Hashable) -> _Result:
+    def call[Result](self, function: Callable[..., Result], subject: object, *arguments: Hashable) -> Result:
         """Return `function(subject, *arguments)`, which runs only the first time."""
         key = function, id(subject), *arguments
         entry = self._results.get(key)
         if entry is None:
             entry = self._results[key] = subject, function(subject, *arguments)
-        result: _Result = entry[1]
+        result: Result = entry[1]
         return result

@@ -130,7 +130,9 @@ def _is_schedule(schedule: str) -> bool:
             re.fullmatch("@(yearly|annually|monthly|weekly|daily|midnight|hourly|every .+)", schedule)
         )
     fields = schedule.lower().split()
-    return len(fields) == len(_CRON_RANGES) and all(map(_is_cron_field, fields, _CRON_RANGES, _CRON_NAMES))
+    return len(fields) == len(_CRON_RANGES) and all(
+        map(_is_cron_field, fields, _CRON_RANGES, _CRON_NAMES, strict=True)
+    )
 
 
 def _is_cron_field(field: str, allowed: range, names: str) -> bool:

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import suppress
 from datetime import datetime
 from http import HTTPStatus
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 from aiohttp import web
@@ -33,11 +33,9 @@ IS_UPLOAD: Final = web.RequestKey("is_upload", bool)
 
 _FIELD_ERROR: Final = re.compile(r"Object (missing required|contains unknown) field `(.*?)`")
 _READ_ERRORS: Final = (TimeoutError, ConnectionError, web.RequestPayloadError)
-_T = TypeVar("_T")
-_Body = TypeVar("_Body", bound=Struct)
 
 
-def from_json(document: bytes, model: type[_T]) -> _T:
+def from_json[T](document: bytes, model: type[T]) -> T:
     """Decode JSON leniently: a time may be given in seconds, and a number as a string.
 
     Raises:
@@ -108,7 +106,7 @@ def _quality(parameters: list[str]) -> float:
         return 0.0
 
 
-async def read_json(request: web.BaseRequest, model: type[_Body]) -> _Body:
+async def read_json[Body: Struct](request: web.BaseRequest, model: type[Body]) -> Body:
     """Read a JSON request body into `model`. An empty body counts as an empty object.
 
     `Content-Type` is ignored, because few clients set it.

@@ -86,7 +86,7 @@ async def test_private_aiohttp_attributes_have_the_meaning_that_connection_relie
     server, reader, writer = await start_shutdown_during_request(
         inspect, b"GET / HTTP/1.1\r\nHost: x\r\n\r\n" * 2
     )
-    # With Python 3.12 and later, both requests have finished by now, and only `shutdown` closes the socket.
+    # Both requests have finished by now, and only `shutdown` closes the socket.
     await server.shutdown(1)
     await reader.read()
     writer.close()

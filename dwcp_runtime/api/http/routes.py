@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache, cached_property
 from http import HTTPStatus
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 from aiohttp import web
@@ -22,7 +22,6 @@ from dwcp_runtime.api.http import bodies
 from dwcp_runtime.process.http_error import HttpError, bad_request, not_found
 
 Handler = Callable[..., Awaitable[web.StreamResponse]]
-_Handler = TypeVar("_Handler", bound=Handler)
 BINARY: Final = "application/octet-stream"
 
 MAX_ID_BYTES: Final = 256
@@ -135,7 +134,7 @@ class Routes:
     def __iter__(self) -> Iterator[Route]:
         return iter(self._routes)
 
-    def add(
+    def add[HandlerT: Handler](
         self,
         method: str,
         path: str,
@@ -143,7 +142,7 @@ class Routes:
         *,
         head: bool = False,
         **request_models: Any,
-    ) -> Callable[[_Handler], _Handler]:
+    ) -> Callable[[HandlerT], HandlerT]:
         """Return a decorator that registers a handler.
 
         Args:
@@ -156,7 +155,7 @@ class Routes:
         )
         by_status = {HTTPStatus.OK: responses} if isinstance(responses, ResponseSpec) else responses
 
-        def register(handler: _Handler) -> _Handler:
+        def register(handler: HandlerT) -> HandlerT:
             for route_method in (method, "HEAD") if head else (method,):
                 self._routes.append(
                     Route(

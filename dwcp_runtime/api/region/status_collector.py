@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import aiohttp
 from msgspec import Struct
@@ -44,8 +44,6 @@ MAX_CONCURRENT_AGENTS: Final = 1000
 """The limit on agents that are queried at once. In the largest cluster, a zone has twice as many, and a whole
 zone can fail.
 """
-
-_T = TypeVar("_T")
 
 
 class _Links(Struct):
@@ -170,9 +168,9 @@ class StatusCollector:
             for host in _sorted_addresses(entry[4][0] for entry in entries)
         ]
 
-    async def _get(
-        self, address: Address, service: Address, path: str, parse: Callable[[bytes], _T]
-    ) -> _T | QueryFailure:
+    async def _get[T](
+        self, address: Address, service: Address, path: str, parse: Callable[[bytes], T]
+    ) -> T | QueryFailure:
         # A service mesh identifies a Service by the `Host` header, even in a request to one of its pods.
         headers = {"Host": str(service)}
         start = time.monotonic()

@@ -9,7 +9,7 @@ from datetime import datetime
 from functools import partial
 from http import HTTPStatus
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -57,8 +57,6 @@ total.
 
 _MAX_WRITE_ATTEMPTS: Final = 5
 """The limit on attempts at a write that conflicts or has an unknown outcome."""
-
-_T = TypeVar("_T")
 
 
 class JobStore:
@@ -267,7 +265,7 @@ async def read_job(client: ConsensusClient, id: str) -> JobRecord | None:
     return None if entry is None else from_json(entry.value, JobRecord)
 
 
-def decode_entries(entries: Iterable[Entry], model: type[_T]) -> Iterator[tuple[_T, Entry]]:
+def decode_entries[T](entries: Iterable[Entry], model: type[T]) -> Iterator[tuple[T, Entry]]:
     """Yield each decodable value with its entry.
 
     Entries in a later version's format are left to its servers.

@@ -12,7 +12,7 @@ from collections.abc import Coroutine, Iterable
 from http import HTTPStatus
 from secrets import token_hex
 from types import NoneType
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Any, Final
 
 from aiohttp import web
 from msgspec import Meta, Struct
@@ -47,7 +47,6 @@ PROGRESS_TIMEOUT_SECONDS: Final = 2.0
 _JOB_PATH: Final = http_paths.API_REPLICATIONS + "/{id}"
 _SCHEDULE_PATH: Final = http_paths.API_SCHEDULES + "/{id}"
 
-_T = TypeVar("_T")
 _log = logs.logger("api")
 
 
@@ -259,7 +258,7 @@ async def _latest_attempt(store: ReplicaStoreClient, job: JobRecord) -> Replicat
     return attempt
 
 
-async def _result_or_error(coroutine: Coroutine[Any, Any, _T]) -> _T | HttpError:
+async def _result_or_error[T](coroutine: Coroutine[Any, Any, T]) -> T | HttpError:
     try:
         return await coroutine
     except HttpError as error:

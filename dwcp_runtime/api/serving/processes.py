@@ -155,7 +155,7 @@ class ProcessSupervisor:
 def _next_signal() -> int | None:
     """Sleep for one poll interval, and return the pending signal if there is one.
 
-    This avoids `sigtimedwait`. If the process is suspended beyond the timeout, CPython 3.11 to 3.13 returns
+    This avoids `sigtimedwait`. If the process is suspended beyond the timeout, CPython 3.13 returns
     an arbitrary signal number from uninitialized memory.
     """
     time.sleep(_POLL_INTERVAL_SECONDS)

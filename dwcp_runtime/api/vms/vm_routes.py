@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from http import HTTPStatus
 from types import NoneType
-from typing import Final, TypeVar
+from typing import Final
 
 from aiohttp import web
 from msgspec import Struct, structs
@@ -38,7 +38,6 @@ _DISK_RESPONSE: Final = ResponseSpec(
     media_types=(BINARY,),
     description="The disk image. `Repr-Digest` contains its SHA-256 checksum once that has been computed.",
 )
-_Vm = TypeVar("_Vm", bound=Vm)
 _log = logs.logger("api")
 
 
@@ -260,7 +259,7 @@ def _add_site_failover_routes(routes: Routes, store: ReplicaStoreClient) -> None
         return json_response(drill)
 
 
-def _annotate(vm: _Vm, region: str) -> _Vm:
+def _annotate[VmT: Vm](vm: VmT, region: str) -> VmT:
     """Add the fields that the replica store does not report: region, notes, runbook and retention summary."""
     alert = "NovaCronVmCopyMissing" if vm.newest is None else "NovaCronVmCopyLate" if vm.why else None
     if vm.damaged_points:

@@ -161,10 +161,10 @@ def _resolve_destination(text: str, name: str) -> Path:
     loop_error = ValueError(f"cannot resolve {path}: too many levels of symbolic links")
     try:
         resolved = path.resolve()
-    except (OSError, RuntimeError) as error:
+    except OSError as error:
         raise loop_error from error
     if path_checks.is_symlink(resolved):
-        # Since Python 3.13, `resolve` returns a symlink loop unchanged instead of raising.
+        # `resolve` returns a symlink loop unchanged instead of raising.
         raise loop_error
     if not path_checks.is_dir(resolved.parent):
         raise ValueError(

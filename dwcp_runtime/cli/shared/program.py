@@ -6,13 +6,11 @@ import argparse
 import asyncio
 from collections.abc import Coroutine, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.cli.shared import console
-
-T = TypeVar("T")
 
 
 def run(parser: CommandParser, argv: Sequence[str] | None) -> int:
@@ -43,7 +41,7 @@ def add_options(parser: argparse.ArgumentParser, options: Mapping[str, str]) -> 
             parser.add_argument(*names, action="store_true", help=help_text)
 
 
-def run_async(work: Coroutine[Any, Any, T]) -> T:
+def run_async[T](work: Coroutine[Any, Any, T]) -> T:
     from dwcp_runtime.process.event_loop import EventLoop
 
     # Do not close the runner. Closing would wait for threads, and `console.exit_now` exits without them.

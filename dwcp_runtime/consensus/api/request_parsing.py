@@ -6,7 +6,7 @@ Every function raises HttpError for invalid input.
 from __future__ import annotations
 
 import re
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 
@@ -20,8 +20,6 @@ MAX_REVISION: Final = (1 << 63) - 1
 
 _KEY_PATH_PREFIX: Final = http_paths.CONSENSUS_KEYS + "/"
 _ETAG: Final = re.compile(r'"(0|[1-9][0-9]{0,18})"')
-
-_Body = TypeVar("_Body")
 
 
 def path_key(target: str) -> bytes:
@@ -81,7 +79,7 @@ def parse_lease(text: str) -> int:
     return lease_id
 
 
-def parse_body(document: bytes, kind: type[_Body], problem: str, *, allowed: str, **extra: Any) -> _Body:
+def parse_body[Body](document: bytes, kind: type[Body], problem: str, *, allowed: str, **extra: Any) -> Body:
     """Decode a JSON body. The error for an invalid body starts with `problem` and gives the location."""
     try:
         return msgspec.json.decode(document, type=kind)

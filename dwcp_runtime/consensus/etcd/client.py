@@ -41,7 +41,6 @@ from dwcp_runtime.consensus.etcd.formats.messages import (
     MemberList,
     RaisedAlarm,
     RangeResult,
-    ResponseT,
     SnapshotChunk,
     TxnResult,
     WatchMessage,
@@ -318,7 +317,7 @@ class EtcdClient:
         except (aiohttp.ClientError, OSError) as error:
             raise NoResponseError(f"cannot read metrics from {self.url}: {describe_error(error)}") from error
 
-    async def call(
+    async def call[ResponseT](
         self,
         path: str,
         body: Json,
@@ -333,7 +332,7 @@ class EtcdClient:
             async with self._post(path, body, timeouts) as response:
                 return _parse_response(response.status, await response.read(), kind, self.url)
 
-    async def _stream(
+    async def _stream[ResponseT](
         self, path: str, body: Json, kind: type[ResponseT], *, stall: float | None
     ) -> AsyncIterator[ResponseT]:
         timeouts = aiohttp.ClientTimeout(total=None, connect=CONNECT_TIMEOUT_SECONDS, sock_read=stall)
@@ -413,7 +412,7 @@ class _StreamLine(Struct, frozen=True):
     error: ErrorResponse | None = None
 
 
-def _parse_response(code: int, body: bytes, kind: type[ResponseT], url: str) -> ResponseT:
+def _parse_response[ResponseT](code: int, body: bytes, kind: type[ResponseT], url: str) -> ResponseT:
     try:
         if code == 200:
             return messages.decode(body, kind)
@@ -426,7 +425,7 @@ def _parse_response(code: int, body: bytes, kind: type[ResponseT], url: str) -> 
     raise error_from_response(error_response)
 
 
-def _parse_stream_line(line: bytes, kind: type[ResponseT], url: str) -> ResponseT:
+def _parse_stream_line[ResponseT](line: bytes, kind: type[ResponseT], url: str) -> ResponseT:
     """Decode one line of a streaming response."""
     response = _parse_response(200, line, _StreamLine, url)
     if response.error is not None:

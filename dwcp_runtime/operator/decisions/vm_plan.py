@@ -18,7 +18,7 @@ import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
-from typing import Final, TypeAlias
+from typing import Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
@@ -140,7 +140,7 @@ class TakeSnapshot:
     """Whether one of `cbt_disks` is missing from KubeVirt's latest checkpoint."""
 
 
-VmAction: TypeAlias = CreateObject | DeleteObject | UpdateStatus | TakeSnapshot
+type VmAction = CreateObject | DeleteObject | UpdateStatus | TakeSnapshot
 
 
 def plan(observed: ObservedState) -> list[VmAction]:

@@ -11,7 +11,7 @@ import json
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Hashable, Iterable, Mapping, Sequence
 from http import HTTPStatus
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 import aiohttp
 
@@ -53,8 +53,6 @@ _UNUSED_RESOURCE_VERSION: Final = "1"
 """No object has this resourceVersion, because the storage's counter is past it before the first object is
 stored.
 """
-
-T = TypeVar("T")
 
 
 class KubeServer(Protocol):
@@ -121,7 +119,7 @@ class KubeError(RequestError):
         return any(each.get("reason") == "FieldManagerConflict" for each in self.causes)
 
 
-async def retry_transient(call: Callable[[], Awaitable[T]], *, interval: float) -> T:
+async def retry_transient[T](call: Callable[[], Awaitable[T]], *, interval: float) -> T:
     """Return the result of `call`, retrying every `interval` seconds after a transient error.
 
     The caller must set a timeout. A request without a response may still have taken effect, in which case a
@@ -136,7 +134,7 @@ async def retry_transient(call: Callable[[], Awaitable[T]], *, interval: float) 
         await asyncio.sleep(interval)
 
 
-async def run_concurrently(
+async def run_concurrently[T](
     calls: Iterable[Callable[[], Awaitable[T]]], limit: int = MAX_CONCURRENT_REQUESTS
 ) -> list[T]:
     """Run at most `limit` calls at a time and return their results in order.

@@ -17,14 +17,12 @@ import termios
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable
 from concurrent.futures import Executor
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from dwcp_runtime.encoding.block_digest import Bytes
 from dwcp_runtime.process.shield import shield
 from dwcp_runtime.transport.connection.in_thread import discard_exception, in_thread
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-
-T = TypeVar("T")
 
 YIELD_AFTER_BYTES: Final = 1 << 20
 """Yield to the event loop after sending this many bytes without blocking. Otherwise a peer that reads as fast
@@ -182,7 +180,7 @@ class Channel(ABC):
                 if chunk:
                     self._poll(select.POLLOUT, None)
 
-    async def lend_to_thread(self, threads: Executor, work: Callable[..., T], *arguments: Any) -> T:
+    async def lend_to_thread[T](self, threads: Executor, work: Callable[..., T], *arguments: Any) -> T:
         """Run `work(*arguments)` in a thread, where it may call `read_blocking` or `send_blocking`.
 
         The thread can then move many blocks without returning to the event loop after each one. Cancellation

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable
-from typing import Final, TypeVar
+from typing import Final
 
 from dwcp_runtime.encoding.block_digest import Bytes
 from dwcp_runtime.process.shield import shield
@@ -19,9 +19,6 @@ from dwcp_runtime.transport.wire.frame_codec import encode
 from dwcp_runtime.transport.wire.frame_decoder import Event, FrameArrived, FrameDecoder
 from dwcp_runtime.transport.wire.frames import Error, Frame, Ping, Pong
 from dwcp_runtime.transport.wire.handshake import Handshake
-
-FrameT = TypeVar("FrameT", bound=Frame)
-T = TypeVar("T")
 
 HANDSHAKE_TIMEOUT_SECONDS: Final = 10.0
 """Covers the preamble, HELLO and the first frame. It allows for several round trips around the world."""
@@ -121,7 +118,7 @@ class FrameConnection:
             await self.send(Pong(nonce=event.frame.nonce))
         return event.frame
 
-    async def with_pings(self, work: Awaitable[T], *, require_response: bool = False) -> T:
+    async def with_pings[T](self, work: Awaitable[T], *, require_response: bool = False) -> T:
         """Await `work` while sending PINGs, so that the peer knows that this side is alive.
 
         Raises:
@@ -148,7 +145,7 @@ class FrameConnection:
             if not task.cancel():
                 discard_exception(task)
 
-    async def expect(self, frame_class: type[FrameT]) -> FrameT:
+    async def expect[FrameT: Frame](self, frame_class: type[FrameT]) -> FrameT:
         """Return the next frame, which must be an instance of `frame_class`.
 
         Raises:

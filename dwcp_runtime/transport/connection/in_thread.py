@@ -10,12 +10,10 @@ import asyncio
 from collections.abc import Callable
 from concurrent.futures import Executor
 from functools import partial
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
-def in_thread(threads: Executor, work: Callable[..., T], *arguments: Any) -> asyncio.Future[T]:
+def in_thread[T](threads: Executor, work: Callable[..., T], *arguments: Any) -> asyncio.Future[T]:
     """Submit `work(*arguments)` and return a future of the running loop for its result or exception.
 
     Cancelling the future skips work that has not started. Work that has started continues, and its result is
@@ -36,7 +34,7 @@ def discard_exception(future: asyncio.Future[Any]) -> None:
         future.exception()
 
 
-def _run_in_worker(
+def _run_in_worker[T](
     loop: asyncio.AbstractEventLoop,
     future: asyncio.Future[T],
     work: Callable[..., T],
@@ -51,6 +49,6 @@ def _run_in_worker(
     loop.call_soon_threadsafe(_settle_unless_done, future, settle)
 
 
-def _settle_unless_done(future: asyncio.Future[T], settle: Callable[[], None]) -> None:
+def _settle_unless_done[T](future: asyncio.Future[T], settle: Callable[[], None]) -> None:
     if not future.done():
         settle()

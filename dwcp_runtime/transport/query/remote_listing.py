@@ -80,7 +80,7 @@ def _list_members(
             yield describe_entry(
                 Path(member.path), member_name, member.stat(follow_symlinks=False), digests=digests
             )
-            if deep and member.is_dir(follow_symlinks=False):
+            if deep and member.is_dir(follow_symlinks=False):  # os.DirEntry
                 member_place = (*place, member.name)
                 yield from _list_members(
                     Path(member.path), member_name, member_place, refusals, deep=deep, digests=digests

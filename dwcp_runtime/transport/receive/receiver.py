@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from dwcp_runtime.encoding.inventory import DEFAULT_MAX_PAGES, Inventory
 from dwcp_runtime.process import processors
@@ -46,8 +46,6 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_decoder import Event, FrameArrived
 from dwcp_runtime.transport.wire.frames import Ask, Attach, Call, Drain, Frame, Get, Open, Unpack
 from dwcp_runtime.transport.wire.limits import DEFAULT_BLOCK
-
-T = TypeVar("T")
 
 MAX_TRANSFERS: Final = 64
 """The limit on concurrent transfers. Further senders get a retryable `busy` error."""
@@ -298,7 +296,7 @@ class Receiver:
             case _:
                 raise DwcpError(ErrorCode.MALFORMED, "the first frame after HELLO must be OPEN or ATTACH")
 
-    async def _use_volume(self, connection: FrameConnection, work: Callable[[], T]) -> T:
+    async def _use_volume[T](self, connection: FrameConnection, work: Callable[[], T]) -> T:
         """Run `work` in a thread once the volume responds, unless the peer disconnects first.
 
         Otherwise, the requests of peers that have long given up would pile up while the volume hangs.

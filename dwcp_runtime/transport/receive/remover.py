@@ -76,7 +76,7 @@ def _walk(parent_fd: int, name: str, mount: int, prefix: str = "") -> Iterator[s
             raise OSError(errno.EBUSY, f"a file system is mounted at {prefix or name}")
         for entry in _scan(dir_fd):
             yield prefix + entry.name
-            if entry.is_dir(follow_symlinks=False):
+            if entry.is_dir(follow_symlinks=False):  # os.DirEntry
                 yield from _walk(dir_fd, entry.name, mount, f"{prefix}{entry.name}/")
     finally:
         os.close(dir_fd)
@@ -92,7 +92,7 @@ def _remove_listed(parent_fd: int, name: str, prefix: str, names: Container[str]
         for entry in _scan(dir_fd):
             if prefix + entry.name not in names:
                 continue
-            if entry.is_dir(follow_symlinks=False):
+            if entry.is_dir(follow_symlinks=False):  # os.DirEntry
                 _remove_listed(dir_fd, entry.name, f"{prefix}{entry.name}/", names)
             else:
                 os.unlink(entry.name, dir_fd=dir_fd)

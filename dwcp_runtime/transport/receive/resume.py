@@ -245,7 +245,7 @@ def remove_stale(incoming: Path, now: float) -> int:
                 if suffix in _STAGE_SUFFIXES:
                     stages[name] = max(stages[name], modified)
                 elif now - modified > STAGE_RETENTION_SECONDS:
-                    if entry.is_dir(follow_symlinks=False):
+                    if entry.is_dir(follow_symlinks=False):  # os.DirEntry
                         # The files of a bundle, left by a receiver that stopped while unpacking.
                         shutil.rmtree(entry.path)
                     else:

@@ -5,13 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Executor
-from typing import Any, TypeVar
+from typing import Any
 
 from dwcp_runtime.process.shield import shield
 from dwcp_runtime.transport.connection.in_thread import discard_exception, in_thread
 from dwcp_runtime.transport.wire.errors import DwcpError
-
-T = TypeVar("T")
 
 
 class StageWork:
@@ -25,7 +23,7 @@ class StageWork:
         self._running: set[asyncio.Future[Any]] = set()
         self._stop: asyncio.Future[None] = self._loop.create_future()
 
-    async def run(self, work: Callable[..., T], *arguments: Any, threads: Executor | None = None) -> T:
+    async def run[T](self, work: Callable[..., T], *arguments: Any, threads: Executor | None = None) -> T:
         """Run `work(*arguments)` in `threads`, or in the loop's default executor, and return its result."""
         if threads is None:
             running = self._loop.run_in_executor(None, work, *arguments)
@@ -39,7 +37,7 @@ class StageWork:
         self._running.discard(running)
         discard_exception(running)
 
-    def start_task(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def start_task[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         task = self._loop.create_task(work)
         self._running.add(task)
         task.add_done_callback(self._running.discard)

@@ -16,7 +16,7 @@ import threading
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable
 from functools import wraps
-from typing import Concatenate, Final, ParamSpec, TypeVar
+from typing import Concatenate, Final
 
 from dwcp_runtime.transport.wire.runs import Run
 
@@ -44,11 +44,7 @@ ACK_GRACE_SECONDS: Final = 1.0
 """Time that the receiver has to acknowledge the blocks that a lost stream had sent."""
 
 
-Params = ParamSpec("Params")
-Result = TypeVar("Result")
-
-
-def _synchronized(
+def _synchronized[**Params, Result](
     method: Callable[Concatenate[BlockSchedule, Params], Result],
 ) -> Callable[Concatenate[BlockSchedule, Params], Result]:
     """Decorate a method so that it holds the schedule's lock."""

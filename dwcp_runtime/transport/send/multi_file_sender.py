@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from itertools import islice
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from dwcp_runtime.encoding.block_digest import digest
 from dwcp_runtime.transport.bundle import LARGE_BYTES, ContentMode, Entry, substitute_name
@@ -50,8 +50,6 @@ from dwcp_runtime.transport.spelling import colliding_names, collision_reason
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.transport.wire.limits import MAX_BUNDLED
-
-T = TypeVar("T")
 
 BUNDLE_BYTES: Final = 32 << 20
 """Bytes of file content in one bundle, which is held in memory. The last file may exceed this limit."""
@@ -238,7 +236,7 @@ class MultiFileSender:
         await self._comparison.compare_members(changed)
         return joined
 
-    async def _run_disk_work(self, work: Callable[..., T], *args: Any) -> T:
+    async def _run_disk_work[T](self, work: Callable[..., T], *args: Any) -> T:
         """List or read files in a worker thread, one call at a time.
 
         Two threads would contend for the GIL at every file, which is slower than waiting.

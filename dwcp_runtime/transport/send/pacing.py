@@ -13,11 +13,9 @@ whether more than that was sent.
 from __future__ import annotations
 
 from collections.abc import Hashable, Mapping
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from dwcp_runtime.transport.connection.tcp_info import TcpInfo
-
-Stream = TypeVar("Stream", bound=Hashable)
 
 FAIR_FACTOR: Final = 1.5
 """To probe for bandwidth, each stream may always pace at this multiple of its equal share of the path's
@@ -117,7 +115,7 @@ class PacingCaps:
         self._long_queue_seconds = 0.0
         """Time for which the queue has been longer than twice the target."""
 
-    def update(
+    def update[Stream: Hashable](
         self, rates: Mapping[Stream, float], *, seconds: float, rtt: float, queue: float, clean: bool
     ) -> dict[Stream, int] | None:
         """Return the cap for each stream, or None while there are no caps.
@@ -158,7 +156,9 @@ class PacingCaps:
         return _capped(rates, max(self._smooth, MIN_PEAK_SHARE * self._peak) * gain, gain)
 
 
-def _capped(rates: Mapping[Stream, float], total_rate: float, own_rate_factor: float) -> dict[Stream, int]:
+def _capped[Stream: Hashable](
+    rates: Mapping[Stream, float], total_rate: float, own_rate_factor: float
+) -> dict[Stream, int]:
     fair = total_rate / len(rates)
     return {stream: max(1, int(max(fair, own_rate_factor * rate))) for stream, rate in rates.items()}
 
@@ -178,7 +178,7 @@ packets are also retransmitted quickly.
 """
 
 
-class Pacer(Generic[Stream]):
+class Pacer[Stream: Hashable]:
     """Computes pacing caps from periodic samples of every stream's `TcpInfo`.
 
     See `PacingCaps` for `initial_rate`.

@@ -9,7 +9,7 @@ import inspect
 import struct
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any, ClassVar, Final, NamedTuple, TypeVar, dataclass_transform
+from typing import Any, ClassVar, Final, NamedTuple, dataclass_transform
 
 from dwcp_runtime.transport.wire import limits
 from dwcp_runtime.transport.wire.capabilities import NONE, Capability
@@ -145,11 +145,9 @@ BLOCK_TYPE: Final = 0x20
 LAYOUTS: Final[dict[int, Layout]] = {}
 """The layout of every frame except BLOCK, by frame type number."""
 
-FrameT = TypeVar("FrameT", bound=Frame)
-
 
 @dataclass_transform(frozen_default=True, kw_only_default=True, field_specifiers=(field,))
-def frame(
+def frame[FrameT: Frame](
     frame_type: int,
     struct_format: str = "",
     trailing: TrailingField | None = None,

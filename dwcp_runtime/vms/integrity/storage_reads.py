@@ -14,7 +14,7 @@ import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from dwcp_runtime.process import logs
 from dwcp_runtime.vms.recovery_points.store_layout import SEAL_FILE
@@ -24,11 +24,10 @@ MEDIA_ERRORS: Final = (errno.EIO, errno.EBADMSG, errno.EUCLEAN)
 
 _ATTEMPTS: Final = 2
 
-_T = TypeVar("_T")
 _log = logs.logger("points")
 
 
-def unless_lost(point_dir: Path, read: Callable[[], _T]) -> _T | None:
+def unless_lost[T](point_dir: Path, read: Callable[[], T]) -> T | None:
     """Return the result of `read`, or None if the storage has lost that data. Raises OSError."""
     for _ in range(_ATTEMPTS):
         try:

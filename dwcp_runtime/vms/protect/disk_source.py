@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from queue import SimpleQueue
-from typing import Final, TypeAlias
+from typing import Final
 
 from blake3 import blake3
 
@@ -33,7 +33,7 @@ from dwcp_runtime.vms.protect.point_in_time import DiskReader, DiskView
 FORMAT: Final = 2
 """The format version of the digest file. Its digests are run-length encoded: see `DigestTable.pack`."""
 
-Range: TypeAlias = tuple[int, int]
+type Range = tuple[int, int]
 """The start and end offsets of a byte range."""
 
 MAX_QUERY_GAP_BYTES: Final = 64 << 20

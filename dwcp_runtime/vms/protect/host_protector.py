@@ -10,7 +10,7 @@ import time
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import AbstractContextManager, ExitStack, suppress
 from dataclasses import dataclass, field, replace
-from typing import Final, NoReturn, Self, TypeVar
+from typing import Final, NoReturn, Self
 
 from dwcp_runtime.vms.errors import NoPointDueError, UnreadableWhileOffError, VmUnavailableError
 from dwcp_runtime.vms.protect.discovery import LocalVm
@@ -21,8 +21,6 @@ from dwcp_runtime.vms.protect.protector import (
     error_message,
     from_os_error,
 )
-
-K = TypeVar("K")
 
 MAX_RECENT_SYNCS: Final = 2
 """The number of concurrent syncs that have not yet run for `SLOW_AFTER_SECONDS`."""
@@ -92,7 +90,7 @@ class SyncState:
         )
 
 
-def next_to_sync(states: Mapping[K, SyncState], now: float) -> K | None:
+def next_to_sync[K](states: Mapping[K, SyncState], now: float) -> K | None:
     """Return the due VM with the oldest recovery point, or None if no sync may start now."""
     running = [each for each in states.values() if each.is_running and not each.is_stuck(now)]
     recent = sum(now - each.last_attempt_at < SLOW_AFTER_SECONDS for each in running)

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import Final, NoReturn, TypeVar
+from typing import Final, NoReturn
 
 from charts_py.contract import path_checks
 from dwcp_runtime.transport.connection.dial import Dial
@@ -46,8 +46,6 @@ from dwcp_runtime.vms.recovery_points.retention_request import RetentionRequest
 from dwcp_runtime.vms.recovery_points.state_files import describe_state_files, encode_record
 from dwcp_runtime.vms.recovery_points.store_layout import name_to_send
 from dwcp_runtime.vms.recovery_points.vm_config import read_failover_ids
-
-T = TypeVar("T")
 
 MAX_CONCURRENT_DISKS: Final = 4
 """Disks are sent concurrently because each transfer spends a few round trips on setup and completion."""
@@ -517,7 +515,7 @@ def error_message(error: Exception) -> str:
     return error.display_message if isinstance(error, DwcpError) else str(error)
 
 
-async def _run_unless_aborted(work: Awaitable[T], view: PointInTimeView) -> T:
+async def _run_unless_aborted[T](work: Awaitable[T], view: PointInTimeView) -> T:
     """Await `work`, but cancel it and raise RetryableError if the view is aborted first."""
     work_task = asyncio.ensure_future(work)
     abort_task = asyncio.ensure_future(view.wait_for_abort())

@@ -13,7 +13,7 @@ import shlex
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final
 
 from dwcp_runtime.vms.errors import PermanentError, RetryableError
 from dwcp_runtime.vms.protect.guest_agent import FREEZE_TIMEOUT_SECONDS, THAW_TIMEOUT_SECONDS
@@ -28,7 +28,7 @@ _SEPARATOR: Final = "//dwcp//"
 
 _STDERR_SEPARATOR: Final = f"error: {_SEPARATOR}\n"
 
-CommandResult: TypeAlias = "str | VirshError"
+type CommandResult = str | VirshError
 
 _FROZEN: Final = b"//frozen//\n"
 

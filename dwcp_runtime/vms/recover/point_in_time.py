@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
-from typing import Final, Protocol, TypeAlias, TypeVar
+from typing import Final, Protocol
 
 from dwcp_runtime.vms.recovery_points.point_times import MAX_CLOCK_SKEW, PointTimes
 from dwcp_runtime.vms.recovery_points.record import POINT_NAME_PATTERN
@@ -19,7 +19,7 @@ OPTION: Final = "--point-in-time"
 _EXAMPLES: Final = "for example 2026-12-22T06:25:00Z or '2026-12-22 07:25+01:00'"
 _FRACTION: Final = re.compile(r"[.,]\d")
 
-PointInTime: TypeAlias = datetime | str
+type PointInTime = datetime | str
 """A time, or the name of one recovery point."""
 
 
@@ -30,9 +30,6 @@ class _Selectable(Protocol):
     def times(self) -> PointTimes: ...
     @property
     def diverged(self) -> bool: ...
-
-
-_Point = TypeVar("_Point", bound=_Selectable)
 
 
 def parse(text: str, now: datetime) -> PointInTime:
@@ -70,7 +67,7 @@ def from_point_name(point: str) -> datetime:
     return datetime.fromisoformat(point).replace(tzinfo=UTC)
 
 
-def candidates(points: Sequence[_Point], limit: PointInTime | None) -> list[_Point]:
+def candidates[Point: _Selectable](points: Sequence[Point], limit: PointInTime | None) -> list[Point]:
     """Return the recovery points that `limit` allows, newest first. `points` must be in order of arrival.
 
     A recovery point is allowed if it, or one that arrived after it, is from `limit` or earlier by both
@@ -85,7 +82,7 @@ def candidates(points: Sequence[_Point], limit: PointInTime | None) -> list[_Poi
     return current[: len(times)][::-1]
 
 
-def _latest_possible_times(points: Sequence[_Point]) -> list[datetime]:
+def _latest_possible_times[Point: _Selectable](points: Sequence[Point]) -> list[datetime]:
     """Return the time of each recovery point by the later of the two clocks."""
     now = datetime.now(UTC)
     latest_times: list[datetime] = []
@@ -104,7 +101,9 @@ def _latest_possible_times(points: Sequence[_Point]) -> list[datetime]:
     return latest_times
 
 
-def clock_warning(points: Sequence[_Point], limit: PointInTime | None, chosen: _Point | None) -> str | None:
+def clock_warning[Point: _Selectable](
+    points: Sequence[Point], limit: PointInTime | None, chosen: Point | None
+) -> str | None:
     """Return a warning if the choice of a recovery point depends on which of the two clocks is right."""
     if not isinstance(limit, datetime):
         return None
@@ -128,7 +127,9 @@ def allows_name(limit: PointInTime | None, name: str) -> bool:
     return limit is None or from_point_name(name) <= limit
 
 
-def explain_no_candidate(points: Sequence[_Point], limit: PointInTime | None) -> str | None:
+def explain_no_candidate[Point: _Selectable](
+    points: Sequence[Point], limit: PointInTime | None
+) -> str | None:
     """Explain why `limit` allows none of the `points`. Return None if the limit is not the cause."""
     if isinstance(limit, str):
         return (

@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from http import HTTPStatus
 from pathlib import Path
-from typing import Annotated, Any, Final, Self, TypeAlias, TypeVar
+from typing import Annotated, Any, Final, Self
 from urllib.parse import urlencode
 
 import aiohttp
@@ -58,8 +58,7 @@ _AUTH_FAILURE_STATUSES: Final = frozenset({HTTPStatus.UNAUTHORIZED, HTTPStatus.F
 _UNAVAILABLE_STATUSES: Final = frozenset({HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT})
 _TRANSIENT_STATUSES: Final = frozenset({429, 502, 503, 504})
 
-_T = TypeVar("_T")
-_PointName: TypeAlias = Annotated[str, msgspec.Meta(pattern=rf"^{POINT_NAME_PATTERN}$")]
+type _PointName = Annotated[str, msgspec.Meta(pattern=rf"^{POINT_NAME_PATTERN}$")]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -330,9 +329,9 @@ class RegionClient:
                 raise _checksum_error(disk.name, record)
         return disks
 
-    async def _request_json(
-        self, method: str, path: str, response_type: type[_T], payload: object = None
-    ) -> _T:
+    async def _request_json[T](
+        self, method: str, path: str, response_type: type[T], payload: object = None
+    ) -> T:
         text = await self._read(method, path, payload)
         try:
             return msgspec.json.decode(text, type=response_type)

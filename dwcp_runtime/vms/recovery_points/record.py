@@ -16,7 +16,7 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Annotated, Final, Literal, TypeAlias
+from typing import Annotated, Final, Literal
 
 import msgspec
 from msgspec import Meta
@@ -39,8 +39,8 @@ MAX_STATE_BYTES: Final = 64 << 20
 OPTIONAL_SETTINGS: Final = ("keep", "every_seconds")
 """The fields that `Record.omitted` can name."""
 
-_Count: TypeAlias = Annotated[int, Meta(gt=0)]
-_Hash: TypeAlias = Annotated[str, Meta(pattern=r"^[0-9a-f]{64}\Z")]
+type _Count = Annotated[int, Meta(gt=0)]
+type _Hash = Annotated[str, Meta(pattern=r"^[0-9a-f]{64}\Z")]
 
 
 class PointsError(Exception):

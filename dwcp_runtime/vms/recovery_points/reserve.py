@@ -14,7 +14,7 @@ import threading
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from dwcp_runtime.process import logs
 from dwcp_runtime.transport.target_name import RECEIVER_DIR
@@ -29,7 +29,6 @@ _VMS_PER_FILE: Final = 64
 
 _NO_SPACE: Final = (errno.ENOSPC, errno.EDQUOT)
 
-_T = TypeVar("_T")
 _log = logs.logger("points")
 
 _lock: Final = threading.Lock()
@@ -59,7 +58,7 @@ def _allocate(path: Path, size: int) -> None:
                     raise
 
 
-def write_record(store_dir: Path, write: Callable[[], _T]) -> _T:
+def write_record[T](store_dir: Path, write: Callable[[], T]) -> T:
     """Call `write`, and repeat it with space from the reserve while the volume is full. Raises OSError."""
     try:
         return write()

@@ -22,7 +22,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 from charts_py.contract import path_checks
 from charts_py.contract.settings.dwcp import DEFAULT_KEEP_DAILY, History
@@ -57,7 +57,7 @@ class RetentionCandidate:
     """Whether its disks are known to be unchanged since they arrived."""
 
 
-_Ages: TypeAlias = dict[RetentionCandidate, timedelta]
+type _Ages = dict[RetentionCandidate, timedelta]
 """A VM's recovery points in order of arrival, each with its confirmed age."""
 
 

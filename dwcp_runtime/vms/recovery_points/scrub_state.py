@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
-from typing import Annotated, Final, Literal, TypeAlias
+from typing import Annotated, Final, Literal
 
 import msgspec
 from msgspec import Meta
@@ -25,7 +25,7 @@ FILE: Final = "scrub.json"
 OVERDUE_AFTER_INTERVALS: Final = 3
 """As for replication. A pass that takes a whole interval leaves data unread for up to two."""
 
-_Time: TypeAlias = Annotated[datetime, Meta(tz=True)]
+type _Time = Annotated[datetime, Meta(tz=True)]
 
 
 @dataclass(frozen=True, kw_only=True)

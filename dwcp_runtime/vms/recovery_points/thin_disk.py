@@ -14,7 +14,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final
 
 import numpy as np
 import numpy.typing as npt
@@ -33,7 +33,7 @@ _SECTOR: Final = 512
 _MAX_BLOCK_SIZE: Final = 1 << 23
 _COPIED_FLAG: Final = 1 << 63
 
-_Numbers: TypeAlias = "npt.NDArray[np.int64]"
+type _Numbers = npt.NDArray[np.int64]
 
 _HEADER: Final = struct.Struct(">4sIQIIQIIQQIIQQQQII")
 

@@ -17,7 +17,7 @@ from collections.abc import Collection, Iterable
 from contextlib import suppress
 from functools import lru_cache
 from itertools import pairwise
-from typing import Final, TypeAlias
+from typing import Final
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element, SubElement, register_namespace
 
@@ -25,7 +25,7 @@ from dwcp_runtime.vms.recovery_points import limits, proxmox_config
 from dwcp_runtime.vms.recovery_points.proxmox_config import notes
 from dwcp_runtime.vms.recovery_points.record import Record, is_disk_name
 
-FailoverIds: TypeAlias = tuple[str, ...]
+type FailoverIds = tuple[str, ...]
 """A VM's failover IDs, the latest last. Empty if the VM has never failed over, or only without an ID."""
 
 FAILOVER_ID_PATTERN: Final = r"[0-9a-f]{32}"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Annotated, Final, TypeAlias
+from typing import Annotated, Final
 
 import msgspec
 from msgspec import Meta, Struct
@@ -27,8 +27,8 @@ _HOST_CPU_MODES: Final = ("host-model", "host-passthrough")
 
 _BUSES: Final = frozenset({"virtio", "scsi", "sata", "usb"})
 
-_Count: TypeAlias = Annotated[int, Meta(ge=0, lt=1 << 32)]
-_Quantity: TypeAlias = Annotated[str, Meta(max_length=32)] | Annotated[int, Meta(ge=0, lt=1 << 62)]
+type _Count = Annotated[int, Meta(ge=0, lt=1 << 32)]
+type _Quantity = Annotated[str, Meta(max_length=32)] | Annotated[int, Meta(ge=0, lt=1 << 62)]
 
 
 class _Part(Struct, frozen=True, rename="camel"):

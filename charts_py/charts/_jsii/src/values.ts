@@ -194,7 +194,7 @@ const ESCAPED_KEY = /\\.[^"\\]*":/;
 const STRING = /("[^"\\]*(?:\\.[^"\\]*)*")(:?)/g;
 
 /**
- * `JSON.parse` for compact JSON. Node 24 compares the raw spelling of a key with keys that it has parsed
+ * `JSON.parse` for compact JSON. Node 26 compares the raw spelling of a key with keys that it has parsed
  * before, and mistakes `"\n"` for `"\\"`. This function never shows it a key that contains an escape.
  */
 export function parse(json: string): any {

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from charts_py.contract.finding import Finding
 from charts_py.contract.grouping import group_by
@@ -18,10 +17,8 @@ from charts_py.review.fleet.overrides.commits import Transition
 from charts_py.review.fleet.overrides.messages import kept_detail
 from charts_py.review.model import AFTER_OVERRIDE, Effect, Verdict
 
-_Key = TypeVar("_Key")
 
-
-def split_by_file(verdict: Verdict, key: Callable[[str], _Key]) -> dict[_Key, Verdict]:
+def split_by_file[Key](verdict: Verdict, key: Callable[[str], Key]) -> dict[Key, Verdict]:
     """Return one verdict for each group of regions whose files have the same key."""
     indexes_by_key = group_by(range(len(verdict.files)), lambda index: key(verdict.files[index]))
     return {value: _for_regions(verdict, indexes) for value, indexes in indexes_by_key.items()}

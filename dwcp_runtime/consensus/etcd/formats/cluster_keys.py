@@ -5,7 +5,7 @@ API clients cannot access this prefix.
 
 from __future__ import annotations
 
-from typing import Annotated, Final, TypeVar
+from typing import Annotated, Final
 
 import msgspec
 
@@ -36,7 +36,6 @@ ADMITTED: Final = PREFIX + b"admitted/"
 """A prefix that maps each hexadecimal member ID to the ID of the disk for which the member was admitted."""
 
 
-_Kind = TypeVar("_Kind")
 _Count = Annotated[int, msgspec.Meta(gt=0)]
 
 
@@ -128,7 +127,7 @@ def _parse_int(value: bytes | None) -> int | None:
     return int(value) if value and value.isdigit() and len(value) < 10 else None
 
 
-def _parse_json(value: bytes | None, kind: type[_Kind]) -> _Kind | None:
+def _parse_json[Kind](value: bytes | None, kind: type[Kind]) -> Kind | None:
     try:
         return msgspec.json.decode(value or b"", type=kind)
     except ValueError:

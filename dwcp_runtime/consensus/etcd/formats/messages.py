@@ -7,13 +7,12 @@ etcd's rpc.proto. Requests are plain mappings, which may contain bytes.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Final, Literal, TypeVar
+from typing import Any, Final, Literal
 
 import msgspec
 from msgspec import Struct, field
 
 Json = Mapping[str, Any]
-ResponseT = TypeVar("ResponseT")
 
 NO_SPACE: Final = "database space exceeded"
 """Part of etcd's error for a write when the database has reached its quota. etcd checks the quota before it
@@ -191,7 +190,7 @@ class ErrorResponse(Struct, frozen=True):
     """Replaces `code` in streaming responses."""
 
 
-def decode(document: bytes, kind: type[ResponseT]) -> ResponseT:
+def decode[ResponseT](document: bytes, kind: type[ResponseT]) -> ResponseT:
     """Decode a response. Raises ValueError with the problem and its location if it is invalid."""
     try:
         return msgspec.json.decode(document, type=kind, strict=False)
