@@ -21,6 +21,8 @@ from charts_py.inputs.git import read_file
 from charts_py.inputs.kustomizations import FILE_NAMES, find_references, read_regular_file
 from charts_py.review.fleet.locations import is_user_manifest
 from charts_py.review.model import Verdict
+lazy from charts_py.causes.manifest_lines import documents_by_key, edited_images, edited_lines
+lazy from charts_py.fleet.custom_manifests import origin_lookup
 
 
 class ManifestCauses:
@@ -70,8 +72,6 @@ class ManifestCauses:
 
     @cached_property
     def _files_by_document(self) -> dict[tuple[str, str | None], list[str]]:
-        from charts_py.causes.manifest_lines import documents_by_key
-
         index: dict[tuple[str, str | None], list[str]] = {}
         for path in filter(is_manifest_file, self._paths):
             for content in filter(None, (self._read_at_base(path), self._read(path))):
@@ -101,8 +101,6 @@ class ManifestCauses:
         return sorted(inputs)
 
     def _edited_lines(self, paths: Iterable[str], verdict: Verdict) -> Iterator[Cause]:
-        from charts_py.causes.manifest_lines import edited_lines
-
         for path in paths:
             old, new = self._read_at_base(path) if verdict.old else None, self._read(path)
             yield from edited_lines(self._name(path), old, new, verdict.object)
@@ -130,8 +128,6 @@ class ManifestCauses:
         path = f"fleet/images/{verdict.object.namespace}/{environment}.yaml"
         if path not in self._paths or not verdict.changes:
             return []
-        from charts_py.causes.manifest_lines import edited_images
-
         return list(edited_images(self._name(path), self._read_at_base(path), self._read(path), verdict))
 
     @cached_property
@@ -141,8 +137,6 @@ class ManifestCauses:
 
     @cached_property
     def _manifest_locations(self) -> Callable[[str, str], Mapping[ObjectId, tuple[str, int]]]:
-        from charts_py.fleet.custom_manifests import origin_lookup
-
         return cache(origin_lookup(self._root / "fleet"))
 
     def _name(self, path: str) -> str:

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from functools import cache, cached_property
 from itertools import chain
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from charts_py.causes.app_edits import AppEdits, changed_words
 from charts_py.causes.app_sources import is_from_app, overlaps
@@ -42,10 +42,9 @@ from charts_py.review.fleet.locations import is_user_manifest
 from charts_py.review.model import Verdict
 from charts_py.review.redact import redacted
 from charts_py.review.renames import find_renames
-
-if TYPE_CHECKING:
-    from charts_py.causes.override_entries import EditedEntry
-    from charts_py.causes.replay import Replay
+lazy from charts_py.causes.override_entries import EditedEntry, edited_entries
+lazy from charts_py.causes.replay import Replay
+lazy from charts_py.resources.mesh.ingress import has_load_balancer
 
 UPGRADE: Final = "NovaCron upgrade"
 UNKNOWN: Final = f"{UPGRADE} or a manual edit of the generated files"
@@ -85,9 +84,6 @@ def _with_gateway_causes(verdicts: Sequence[Verdict]) -> list[Verdict]:
     gateways = [each for each in verdicts if each.object.kind == "Gateway" and not each.changes]
     if not gateways:
         return list(verdicts)
-
-    # Imported here, because most changes have no Gateway.
-    from charts_py.resources.mesh.ingress import has_load_balancer
 
     result = []
     for verdict in verdicts:
@@ -173,8 +169,6 @@ class Sources:
         """The edits in `fleet/overrides/`. Any other change does not load their reader."""
         if not any(path.startswith(f"{OVERRIDES}/") for path in self._paths):
             return []
-
-        from charts_py.causes.override_entries import edited_entries
 
         return list(edited_entries(self._root, self._base, self._paths))
 
@@ -484,9 +478,6 @@ class Sources:
         if fleet.old is None or fleet.new is None or not 0 < len(fleet.edits) <= _MAX_REPLAYED_EDITS:
             return None
         if fleet.environment not in self._replays:
-            # Imported here because the generator takes longer to load than the review of a small change.
-            from charts_py.causes.replay import Replay
-
             replay = Replay(self._root / "fleet", fleet.old.root, fleet.new.root, fleet.edits)
             self._replays[fleet.environment] = replay
         return self._replays[fleet.environment]

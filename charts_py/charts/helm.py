@@ -7,6 +7,7 @@ from typing import Any
 from charts_py.charts._jsii import cdk8s, jsii
 from charts_py.charts.manifests import Manifests
 from charts_py.contract.region import Region
+lazy from charts_py.validation.schemas.served_apis import served_apis
 
 
 @jsii.implements(cdk8s.IAnyProducer)
@@ -15,9 +16,6 @@ class _Cluster:
         self._region = region
 
     def produce(self) -> Any:
-        # Imported here, because most apps have no Helm chart.
-        from charts_py.validation.schemas.served_apis import served_apis
-
         return {"version": f"{self._region.kubernetes}.0", "apis": served_apis(self._region)}
 
 

@@ -10,16 +10,23 @@ import sys
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from charts_py.commands import ROOT_OPTION, cluster_option, exit_codes, fetch_option
 from charts_py.contract import path_checks
 from charts_py.contract.program import terminal
 from charts_py.contract.program.user_error import UserError
 from charts_py.synth.streams import print_json, print_output
-
-if TYPE_CHECKING:
-    from charts_py.review.model import Report
+lazy from charts_py.argocd_repository.compare import compare_directory
+lazy from charts_py.argocd_repository.step1_git_tree.snapshot import Snapshot
+lazy from charts_py.commands.diff_waivers import with_waivers
+lazy from charts_py.commands.fleet_diff import build_report
+lazy from charts_py.contract.finding import Severity
+lazy from charts_py.fleet import rendering
+lazy from charts_py.inputs.git import resolve_base
+lazy from charts_py.review.model import Report
+lazy from charts_py.review.report import formats
+lazy from charts_py.review.report.console import console_lines
+lazy from charts_py.review.report.github_comment import markdown
 
 HELP = "show the diff of the manifests against a commit, with its effects, risks and causes"
 EXAMPLE = "novacron diff main"
@@ -111,9 +118,6 @@ def _run(arguments: argparse.Namespace) -> int:
             "--cluster needs --directory; in a fleet repository, the fleet file names the clusters"
         )
     else:
-        from charts_py.commands.fleet_diff import build_report
-        from charts_py.fleet import rendering
-
         with rendering.untrusted(fetch=arguments.fetch):
             report = build_report(
                 arguments.root,
@@ -122,12 +126,7 @@ def _run(arguments: argparse.Namespace) -> int:
                 fetch=arguments.fetch,
                 full=full,
             )
-    from charts_py.contract.finding import Severity
-    from charts_py.review.report import formats
-
     if report.risks or any(verdict.risks for verdict in report.verdicts):
-        from charts_py.commands.diff_waivers import with_waivers
-
         threshold = Severity.WARNING if arguments.fail_on in ("notice", "warning") else Severity.DANGER
         report = with_waivers(report, arguments.root / (arguments.directory or ""), threshold)
 
@@ -136,12 +135,8 @@ def _run(arguments: argparse.Namespace) -> int:
     elif arguments.html:
         print_output(formats.to_html(report))
     elif arguments.markdown:
-        from charts_py.review.report.github_comment import markdown
-
         print_output(markdown(report, full=arguments.full, url=arguments.report_url))
     else:
-        from charts_py.review.report.console import console_lines
-
         _print_styled(console_lines(report, full=arguments.full))
     if arguments.fail_on == "never":
         return exit_codes.OK
@@ -150,10 +145,6 @@ def _run(arguments: argparse.Namespace) -> int:
 
 
 def _build_directory_report(arguments: argparse.Namespace, *, full: bool) -> Report:
-    from charts_py.argocd_repository.compare import compare_directory
-    from charts_py.argocd_repository.step1_git_tree.snapshot import Snapshot
-    from charts_py.inputs.git import resolve_base
-
     if arguments.synth_check:
         raise UserError("--synth-check applies only to a fleet repository; remove it or --directory")
     directory = arguments.root / arguments.directory

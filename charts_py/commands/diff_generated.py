@@ -19,6 +19,9 @@ from charts_py.review.fleet.takeovers import LiveKey, Takeover
 from charts_py.review.fleet.unchanged_images import unchanged_image_notes
 from charts_py.review.fleet.validation_contexts import FleetContexts
 from charts_py.review.model import Report, Verdict
+lazy from charts_py.commands.diff_overrides import review_with_overrides
+lazy from charts_py.review.fleet.project_settings import weakened_project_risks
+lazy from charts_py.review.fleet.rollout_settings import weakened_rollout_risks
 
 
 def fleet_destinations(
@@ -47,7 +50,6 @@ def review_generated(
     manifests = with_moved_files(root, files, destinations)
 
     if _has_overrides(destinations, sources):
-        from charts_py.commands.diff_overrides import review_with_overrides
 
         def review(changed: Sequence[ChangedFile], synced: WorkingTree) -> list[Verdict]:
             targets = fleet_destinations(root, base, changed, synced)
@@ -77,9 +79,6 @@ def argocd_setting_risks(sources: Sources, destinations: Destinations) -> Iterat
     """Yield the risks of edits to `argocd` and the region order. Other edits do not load the generator."""
     for fleet in sources.changed_fleet_files():
         if edits := [edit for edit in fleet.edits if edit.path[0] == "argocd" or edit.path == ("regions",)]:
-            from charts_py.review.fleet.project_settings import weakened_project_risks
-            from charts_py.review.fleet.rollout_settings import weakened_rollout_risks
-
             is_shared = all(Path(fleet.cause(edit).file).name == SHARED_FILE for edit in edits)
             file = f"fleet/{SHARED_FILE}" if is_shared else f"fleet/{fleet.environment}.yaml"
             change = fleet.environment, fleet.old_settings, fleet.new_settings

@@ -14,6 +14,7 @@ from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.git import find_git_root, git_paths
 from charts_py.review.model import Report
 from charts_py.review.waivers import ChangeWaiver, with_change_waivers
+lazy from charts_py.fleet.schema_problems import find_schema_problems
 
 
 def with_waivers(report: Report, directory: Path, threshold: Severity) -> Report:
@@ -26,9 +27,6 @@ def with_waivers(report: Report, directory: Path, threshold: Severity) -> Report
 
 
 def _read_waiver(root: Path, path: str) -> ChangeWaiver:
-    # Imported here, because it loads all settings classes.
-    from charts_py.fleet.schema_problems import find_schema_problems
-
     file = root / path
     # Errors quote the file, so a link could put another file of the CI runner into a comment.
     if path_checks.is_symlink(file) or path_checks.is_symlink(file.parent) or not path_checks.is_file(file):

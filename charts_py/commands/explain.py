@@ -10,6 +10,7 @@ from charts_py.contract import path_checks
 from charts_py.contract.repository import APP
 from charts_py.fleet.read import read_sources
 from charts_py.synth.streams import print_json, print_output
+lazy from charts_py.causes.app_overrides import with_app_overrides
 
 HELP = "show the effective value of a setting and the file and line that set it"
 EXAMPLE = "novacron explain production.regions.us-east-1.api.minReplicas"
@@ -31,8 +32,6 @@ def run(arguments: argparse.Namespace) -> int:
     sources = read_sources(arguments.root / "fleet")
     rows = explain(sources, " ".join(arguments.path))
     if path_checks.is_file(arguments.root / APP):
-        from charts_py.causes.app_overrides import with_app_overrides
-
         regions = [region for source in sources for region in source.environment.regions]
         rows = tuple(with_app_overrides(rows, regions, arguments.root))
     if arguments.json:

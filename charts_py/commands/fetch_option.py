@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 import argparse
-from typing import TYPE_CHECKING
 
 from charts_py.synth.streams import print_diagnostic
-
-if TYPE_CHECKING:
-    from charts_py.renderers.cache import Cache
+lazy from charts_py.renderers.cache import Cache
 
 
 def add_argument(parser: argparse.ArgumentParser) -> None:
@@ -20,7 +17,4 @@ def add_argument(parser: argparse.ArgumentParser) -> None:
 
 
 def cache(*, fetch: bool) -> Cache:
-    # Imported here, because most changes render nothing.
-    from charts_py.renderers.cache import Cache
-
     return Cache(fetch=fetch, progress=print_diagnostic)

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from charts_py.commands import fetch_option
 from charts_py.contract import path_checks
@@ -18,11 +18,20 @@ from charts_py.contract.waivers import utc_today, waive_file_risk
 from charts_py.generated_files.git_tree import ChangedFile, GitComparison, WorkingTree
 from charts_py.inputs.git import resolve_base
 from charts_py.review.model import NotEvaluated, Report, Verdict
-
-if TYPE_CHECKING:
-    from charts_py.causes.verdicts import Sources
-    from charts_py.generated_files.destinations import Destinations
-    from charts_py.review.fleet.takeovers import LiveKey, Takeover
+lazy from charts_py.argocd_repository.hand_written import HandWritten
+lazy from charts_py.causes.verdicts import Sources
+lazy from charts_py.fleet.custom_manifests import find_kustomizations
+lazy from charts_py.generated_files.destinations import Destinations
+lazy from charts_py.review.fleet.add_on_charts import review_charts
+lazy from charts_py.review.fleet.app_files import repeated_key_risks
+lazy from charts_py.review.fleet.gateway_balancers import with_gateway_balancers
+lazy from charts_py.review.fleet.kustomizations import review_kustomizations
+lazy from charts_py.review.fleet.takeovers import LiveKey, Takeover, live_keys
+lazy from charts_py.review.fleet.untagged_images import with_missing_entries
+lazy from charts_py.starter.branches import recorded_branches
+lazy from charts_py.synth.app_record import is_unchanged_since_app_run
+lazy from charts_py.synth.cache import is_up_to_date
+lazy from charts_py.synth.outdated import outdated_warning
 
 _CHECK_FAILED: Final = Finding(
     RiskRule.MANIFESTS_OUTDATED,
@@ -38,9 +47,6 @@ _APP_NOT_RUN: Final = NotEvaluated(
 
 
 def _recorded_branches(root: Path) -> list[str]:
-    # Few repositories need this, and the import would delay the start of the comparison.
-    from charts_py.starter.branches import recorded_branches
-
     return recorded_branches(root)
 
 
@@ -117,9 +123,6 @@ def _review_hand_written(
     if not paths:
         return _HandWrittenReview(Report(), {})
 
-    from charts_py.argocd_repository.hand_written import HandWritten
-    from charts_py.review.fleet.takeovers import live_keys
-
     applications = HandWritten(root, paths, fetch_option.cache(fetch=fetch))
     added = live_keys((file.path for file in files if file.old is None), destinations.after.deployed)
     takeovers = applications.takeovers(base, added)
@@ -139,9 +142,6 @@ def _with_chart_objects(
     if not any(text(verdict.new or verdict.old, "kind") == "Application" for verdict in report.verdicts):
         return report
 
-    from charts_py.review.fleet.add_on_charts import review_charts
-    from charts_py.review.fleet.gateway_balancers import with_gateway_balancers
-
     cache = fetch_option.cache(fetch=fetch)
     charts = review_charts(files, report.verdicts, root, cache, sources.fleet_file, fetch=fetch)
     verdicts = with_gateway_balancers(charts.verdicts, WorkingTree(root), destinations.after)
@@ -152,8 +152,6 @@ def _with_missing_image_entries(root: Path, verdicts: list[Verdict]) -> list[Ver
     """A fleet without image files does not load their reader."""
     if not path_checks.is_dir(root / "fleet/images"):
         return verdicts
-
-    from charts_py.review.fleet.untagged_images import with_missing_entries
 
     return with_missing_entries(verdicts, root / "fleet")
 
@@ -167,8 +165,6 @@ def _check_freshness(
     if synth_check is not None:
         return Report()
     if paths and (path_checks.is_symlink(root / APP) or path_checks.exists(root / APP)):
-        from charts_py.synth.app_record import is_unchanged_since_app_run
-
         return Report(not_evaluated=[] if is_unchanged_since_app_run(root) else [_APP_NOT_RUN])
     return Report(risks=_outdated_risks(root, paths, regenerated=regenerated))
 
@@ -177,13 +173,9 @@ def _review_kustomizations(root: Path, base: str, sources: Sources, *, fetch: bo
     """Return the edits without effect in kustomizations. A fleet that has none does not load a renderer."""
     if not path_checks.is_dir(root / "fleet/manifests"):
         return Report()
-    from charts_py.fleet.custom_manifests import find_kustomizations
-
     kustomizations = find_kustomizations(root / "fleet")
     if not kustomizations:
         return Report()
-    from charts_py.review.fleet.kustomizations import review_kustomizations
-
     report = review_kustomizations(kustomizations, root, base, fetch_option.cache(fetch=fetch))
     return replace(
         report, risks=[waive_file_risk(risk, sources.waivers(), utc_today()) for risk in report.risks]
@@ -197,16 +189,11 @@ def _review_app_files(root: Path, base: str, paths: Sequence[str]) -> Report:
     if not yaml_paths or not path_checks.is_file(root / APP):
         return Report()
 
-    from charts_py.review.fleet.app_files import repeated_key_risks
-
     return Report(risks=list(repeated_key_risks(yaml_paths, root, base)))
 
 
 def _outdated_risks(root: Path, paths: Sequence[str], *, regenerated: bool) -> list[Finding]:
     """Return a risk if the generated manifests do not match the fleet files."""
-    from charts_py.synth.cache import is_up_to_date
-    from charts_py.synth.outdated import outdated_warning
-
     # If no generated file differs, someone may have restored them since the last run of synth.
     if not any(path.startswith("fleet/") for path in paths) or (regenerated and is_up_to_date(root)):
         return []

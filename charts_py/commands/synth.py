@@ -9,19 +9,19 @@ import argparse
 import gc
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from charts_py.commands import ROOT_OPTION, exit_codes, synth_output
 from charts_py.synth.model import Request
 from charts_py.synth.progress import stderr_progress
 from charts_py.synth.run import run as run_synth
 from charts_py.synth.streams import print_json, print_output
-
-if TYPE_CHECKING:
-    from charts_py.charts.manifests import HelmCall
-    from charts_py.contract.finding import Finding
-    from charts_py.contract.settings.waiver import Waiver
-    from charts_py.output.write_plan import WritePlan
+lazy from charts_py.argocd_repository.synth_warnings import synth_warnings
+lazy from charts_py.charts.manifests import HelmCall
+lazy from charts_py.commands import synth_watch
+lazy from charts_py.contract.finding import Finding
+lazy from charts_py.contract.settings.waiver import Waiver
+lazy from charts_py.output.write_plan import WritePlan
+lazy from charts_py.review.fleet.app_charts import helm_warnings
 
 HELP = "generate and validate the manifests in generated/ and argocd/ from fleet/"
 EXAMPLE = "novacron synth --check"
@@ -82,8 +82,6 @@ def run(arguments: argparse.Namespace) -> int:
         ignore_pin=arguments.ignore_pin,
     )
     if arguments.watch:
-        from charts_py.commands import synth_watch
-
         return synth_watch.run(request, as_json=arguments.json)
     # The garbage collector only frees reference cycles, and a run creates few of them: collecting takes a
     # tenth of the run time and frees 3 MB of 500. `freeze` also prevents a collection at exit.
@@ -106,13 +104,9 @@ def synth(request: Request, *, as_json: bool) -> int:
 
 
 def _change_warnings(root: Path, plans: Sequence[WritePlan]) -> list[Finding]:
-    # Imported here, so that the import does not delay the start of Node.js.
-    from charts_py.argocd_repository.synth_warnings import synth_warnings
-
+    """Passing the lazy name itself would import it, and delay the start of Node.js."""
     return synth_warnings(root, plans)
 
 
 def _helm_warnings(root: Path, calls: Sequence[HelmCall], waivers: Sequence[Waiver]) -> list[Finding]:
-    from charts_py.review.fleet.app_charts import helm_warnings
-
     return helm_warnings(root, calls, waivers)

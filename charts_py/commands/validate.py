@@ -13,6 +13,13 @@ from charts_py.contract.schema.patterns import KUBERNETES
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.synth.streams import print_diagnostic, print_json, print_output
+lazy from charts_py.argocd_repository.step1_git_tree.snapshot import Snapshot
+lazy from charts_py.argocd_repository.validation import diagnostic_formats
+lazy from charts_py.argocd_repository.validation.validate import STYLE_RULES, validate_directory
+lazy from charts_py.fleet.warnings import newer_kubernetes_message
+lazy from charts_py.validation.checks.registry import RULE_DOCS
+lazy from charts_py.validation.checks.rule import suggest
+lazy from charts_py.validation.schemas import bundled
 
 HELP = "validate a directory's manifests, kustomizations and charts against their schemas and each other"
 EXAMPLE = "novacron validate rendered"
@@ -60,11 +67,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    from charts_py.argocd_repository.step1_git_tree.snapshot import Snapshot
-    from charts_py.argocd_repository.validation import diagnostic_formats
-    from charts_py.argocd_repository.validation.validate import STYLE_RULES, validate_directory
-    from charts_py.validation.schemas import bundled
-
     _check_arguments(arguments)
     snapshot = Snapshot.of_working_tree(arguments.directory)
     validation = validate_directory(
@@ -90,10 +92,6 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _check_arguments(arguments: argparse.Namespace) -> None:
-    from charts_py.fleet.warnings import newer_kubernetes_message
-    from charts_py.validation.checks.registry import RULE_DOCS
-    from charts_py.validation.checks.rule import suggest
-
     if not matches(KUBERNETES, arguments.kubernetes):
         raise UserError(
             f"--kubernetes {arguments.kubernetes}: pass a minor version, {KUBERNETES_VERSIONS[0]} or later"

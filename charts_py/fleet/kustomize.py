@@ -12,6 +12,11 @@ from charts_py.fleet.problem import printable
 from charts_py.fleet.rendering import cache, failure_message, is_untrusted
 from charts_py.inputs.git import find_git_root
 from charts_py.inputs.kustomizations import find_references, read_regular_file
+lazy from charts_py.renderers.errors import NotRenderedError
+lazy from charts_py.renderers.kustomize import unsupported_options
+lazy from charts_py.renderers.repository import Repository
+lazy from charts_py.renderers.source import Request
+lazy from charts_py.renderers.tree import referenced_tree, working_tree
 
 
 class BuildError(Exception):
@@ -30,13 +35,6 @@ def build(kustomization: Path, options: str = "") -> bytes:
             f"{kustomization.as_posix()}: cannot build this kustomization, because neither kustomize nor "
             "kubectl is on PATH. Install one of them, or replace the directory with the built manifests."
         )
-
-    # Imported here, because most commands render nothing.
-    from charts_py.renderers.errors import NotRenderedError
-    from charts_py.renderers.kustomize import unsupported_options
-    from charts_py.renderers.repository import Repository
-    from charts_py.renderers.source import Request
-    from charts_py.renderers.tree import referenced_tree, working_tree
 
     if unsupported := unsupported_options(options):
         raise BuildError(f"the build option `{printable(unsupported)}` is not supported; remove it")

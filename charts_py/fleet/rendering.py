@@ -5,13 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from charts_py.contract.program.user_error import MissingToolError
-
-if TYPE_CHECKING:
-    from charts_py.renderers.cache import Cache
-    from charts_py.renderers.errors import NotRenderedError
+lazy from charts_py.renderers.cache import Cache
+lazy from charts_py.renderers.errors import NotRenderedError
 
 _review_fetches: Final[ContextVar[bool | None]] = ContextVar("review_fetches", default=None)
 """Whether `novacron diff` has `--fetch`. It is None in all other commands."""
@@ -41,9 +39,6 @@ def is_untrusted() -> bool:
 
 
 def cache() -> Cache:
-    # Imported here, because most commands render nothing.
-    from charts_py.renderers.cache import Cache
-
     return Cache(fetch=_review_fetches.get() is not False, pinned_only=True)
 
 

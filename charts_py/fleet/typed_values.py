@@ -15,6 +15,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, Literal
 
+lazy import msgspec
+
 from charts_py.contract.schema.setting import is_required
 from charts_py.inputs.positions import KeyPath
 
@@ -110,8 +112,6 @@ def _convert_union(value: Any, annotation: Any, path: KeyPath, mismatches: list[
 
 
 def _convert_single(value: Any, annotation: Any, path: KeyPath, mismatches: list[Mismatch]) -> Any:
-    import msgspec  # Every command that reads a fleet file imports this module, but few need msgspec.
-
     try:
         return msgspec.convert(copy.deepcopy(value), annotation)
     except msgspec.ValidationError:
@@ -124,8 +124,6 @@ def _convert_single(value: Any, annotation: Any, path: KeyPath, mismatches: list
 
 def dataclass_schema(cls: type) -> dict[str, Any] | None:
     """Return a JSON Schema that consists of `$ref` and `$defs`, or None if a field's type has no schema."""
-    import msgspec
-
     try:
         return msgspec.json.schema(cls)
     except TypeError:

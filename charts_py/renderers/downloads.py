@@ -20,6 +20,7 @@ from charts_py.contract.accessors import text
 from charts_py.renderers.parallel import call_cancellably
 from charts_py.renderers.process import find_tool, run
 from charts_py.renderers.tree import check_size, unpack_chart
+lazy from charts_py.contract.program.http_request import open_url
 
 TIMEOUT_SECONDS: Final = 300
 _STALL_SECONDS: Final = 30
@@ -117,8 +118,6 @@ def download_file(url: str, directory: Path) -> Path:
 
 
 def _read_url(url: str) -> bytearray:
-    from charts_py.contract.program.http_request import open_url  # It is slow to import, and rarely needed.
-
     # Helm accepts a login in the URL, which urllib would take for a part of the host.
     parts = urlsplit(url)
     login, _, host = parts.netloc.rpartition("@")

@@ -27,6 +27,7 @@ from charts_py.review.model import (
 from charts_py.review.restart import describe_restart
 from charts_py.review.server_defaults import alters_stored_object
 from charts_py.review.updates import ignored_update, refusal
+lazy from charts_py.review.database_tuning import describe_tuning
 
 _PRUNE_CONSEQUENCES: Final = {
     CRD: "every object of its kind is deleted with it",
@@ -207,9 +208,6 @@ def _effect_on_controller(review: ObjectReview) -> Prediction:
         return Prediction(Effect.PATCHED, CONTROLLER_RESTART, controller_restarts=True)
     if not review.is_a(POSTGRESQL, REDIS):
         return Prediction(Effect.PATCHED, "")
-
-    # Imported here, because this loads the settings of a region.
-    from charts_py.review.database_tuning import describe_tuning
 
     return Prediction(Effect.PATCHED, *describe_tuning(review))
 

@@ -9,7 +9,6 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from charts_py.contract import names
 from charts_py.contract.argocd import objects as argo
@@ -26,9 +25,10 @@ from charts_py.resources.argocd.add_ons import HelmRelease, chart_source, helm_r
 from charts_py.resources.backup import team_namespaces
 from charts_py.resources.prerequisites.region_add_ons import region_add_ons
 from charts_py.synth.add_on_checks import add_on_problem
-
-if TYPE_CHECKING:
-    from charts_py.renderers.repository import Repository
+lazy from charts_py.generated_files.chart_objects import chart_request, render_chart
+lazy from charts_py.renderers.errors import NotRenderedError
+lazy from charts_py.renderers.repository import NO_FILES, Repository
+lazy from charts_py.validation.schemas.served_apis import crd_apis
 
 _Objects = tuple[Manifest, ...]
 
@@ -113,9 +113,6 @@ class _Renderer(ExitStack):
         )
 
     def _objects_by_add_on(self, region: Region) -> dict[str, _Objects]:
-        # Imported here, because most fleets render nothing.
-        from charts_py.validation.schemas.served_apis import crd_apis
-
         releases = {release.chart.release_name: release for release in _releases(region)}
         alone = {key: self._objects(region, release, ()) for key, release in releases.items()}
 
@@ -135,11 +132,6 @@ class _Renderer(ExitStack):
     def _render(
         self, region: Region, release: HelmRelease, apis: Collection[str]
     ) -> Mapping[ObjectId, Manifest]:
-        # Imported here, because most fleets render nothing.
-        from charts_py.generated_files.chart_objects import chart_request, render_chart
-        from charts_py.renderers.errors import NotRenderedError
-        from charts_py.renderers.repository import NO_FILES, Repository
-
         if self._repository is None:
             git_root = find_git_root(self._root) or self._root
             self._repository = self.enter_context(Repository(git_root, NO_FILES, cache=rendering.cache()))

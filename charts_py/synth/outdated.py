@@ -7,16 +7,14 @@ from pathlib import Path
 from charts_py.contract.finding import Finding
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.risks import RiskRule
+lazy from charts_py.fleet.rendering import NotBuiltError
+lazy from charts_py.synth.model import Request
+lazy from charts_py.synth.progress import Progress
+lazy from charts_py.synth.run import run
 
 
 def outdated_warning(root: Path) -> Finding | None:
     """Return a warning if the generated manifests do not match the fleet files."""
-    # Imported here, because most runs never need the generator.
-    from charts_py.fleet.rendering import NotBuiltError
-    from charts_py.synth.model import Request
-    from charts_py.synth.progress import Progress
-    from charts_py.synth.run import run
-
     try:
         outcome = run(Request(root=root, check_only=True), Progress())
     except NotBuiltError as error:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
+lazy from importlib import metadata
 
 from charts_py.contract.distributions import REINSTALL, WRITE_LOCK
 from charts_py.contract.finding import Finding, synth_warning
@@ -41,8 +42,6 @@ def pin_warnings(root: Path) -> list[Finding]:
     locked = locked_versions(root)
     if not locked:
         return []
-    from importlib import metadata  # This import is slow, and only a repository with a lock needs it.
-
     for name in _GENERATING_PACKAGES:
         installed = next(iter(metadata.distributions(name=name)), None)
         if installed is None:

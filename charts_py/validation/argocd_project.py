@@ -13,6 +13,7 @@ from charts_py.application_sets.globs import matches_file, matches_url
 from charts_py.contract.accessors import mappings, text, texts, value_at
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.wildcards import matches_wildcards
+lazy from charts_py.validation.schemas.check import matches_regex
 
 _DENY: Final = "!"
 _CLUSTER_KEYS: Final = ("name", "server")
@@ -80,9 +81,6 @@ def _matches(pattern: str, value: str) -> bool:
 
 def allows_application_namespace(project: Mapping[str, Any], namespace: str) -> bool:
     """Evaluate `sourceNamespaces`, which has regular expressions between slashes, but no denials."""
-    # Imported here, because the schema validator is slow to load.
-    from charts_py.validation.schemas.check import matches_regex
-
     for pattern in texts(project, "sourceNamespaces"):
         is_regex = len(pattern) > 2 and pattern[0] == pattern[-1] == "/"
         if matches_regex(pattern[1:-1], namespace) if is_regex else matches_file(pattern, namespace):

@@ -121,7 +121,7 @@ check(app)
 
 def test_releases_of_one_app_share_the_list_of_served_apis(release, monkeypatch):
     listing = Mock(wraps=served_apis.served_apis)
-    monkeypatch.setattr(served_apis, "served_apis", listing)
+    monkeypatch.setattr("charts_py.charts.helm.served_apis", listing)
     app = RegionApp(REGION)
 
     first, second = (release(app, "--skip-crds", name=name)["ConfigMap"]["data"] for name in ("shop", "blog"))

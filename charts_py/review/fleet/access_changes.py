@@ -24,6 +24,7 @@ from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.inputs.documents import parse_objects
 from charts_py.inputs.git import git_paths, read_at_commit
 from charts_py.review.model import ManifestLookup
+lazy from charts_py.resources.credentials import redis
 
 _MAX_REGIONS: Final = 3
 _ACCOUNT_FILE: Final = re.compile(
@@ -138,9 +139,6 @@ def _disabled_without_argocd(destinations: Destinations, files: Sequence[Changed
 
 
 def _logins(content: bytes) -> set[Grant]:
-    # Imported here, because most changes have no account.
-    from charts_py.resources.credentials import redis
-
     enabled = []
     for manifest in (parse_objects(content) or {}).values():
         is_role = manifest["kind"] == "DatabaseRole" and value_at(manifest, "spec", "login")

@@ -18,6 +18,7 @@ from charts_py.review.model import APPLICATION, PROJECT, ManifestLookup, ObjectR
 from charts_py.review.pairing import ClusterObject, Pair
 from charts_py.review.rules import applications
 from charts_py.review.sync import ChangedObject
+lazy from charts_py.resources.argocd import add_ons
 
 
 class KnownRisks:
@@ -48,9 +49,6 @@ class KnownRisks:
             if directory is not None and (review.new is None or self._is_replaced(directory)):
                 return applications.delete_hook_risks(self._objects_in(directory))
             if review.new is None:
-                # Imported here, because this loads the generator.
-                from charts_py.resources.argocd import add_ons
-
                 return applications.delete_hook_risks(add_ons.delete_hooks(review.old))
         elif review.built_in and review.is_a(PROJECT):
             return self._teams.of_project(review, path)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from charts_py.contract.argocd.exclusions import exclusion
 from charts_py.contract.finding import Finding, Severity, synth_warning
@@ -18,10 +18,9 @@ from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.inputs.git import read_file
 from charts_py.output.file_names import identity_of_file
 from charts_py.output.write_plan import WritePlan
-
-if TYPE_CHECKING:
-    from charts_py.review.fleet.takeovers import LiveKey
-    from charts_py.review.model import Verdict
+lazy from charts_py.review.fleet.files import review_files
+lazy from charts_py.review.fleet.takeovers import LiveKey, live_keys
+lazy from charts_py.review.model import Effect, Verdict
 
 _REVIEWED_KINDS: Final = (
     "BackupStorageLocation",
@@ -61,16 +60,11 @@ def change_warnings(root: Path, plans: Sequence[WritePlan]) -> list[Finding]:
     ignored = list(_ignored_kind_warnings(plans, destinations))
     if all(file.old is None for file in files):
         return ignored  # New objects get no other warning here.
-    # Imported here, because most runs change none of these kinds.
-    from charts_py.review.fleet.files import review_files
-
     verdicts = review_files(files, WorkingTree(root, _planned_contents(plans)), destinations)
     return ignored + list(_refusals_and_dangers([each for each in verdicts if each.old is not None]))
 
 
 def _refusals_and_dangers(verdicts: Sequence[Verdict]) -> Iterator[Finding]:
-    from charts_py.review.model import Effect  # It is loaded once there are verdicts.
-
     for verdict in verdicts:
         if verdict.effect is Effect.REFUSED:
             problem = f"{verdict.effect} ({verdict.detail}) in {join_truncated(verdict.locations, 3)}"
@@ -104,9 +98,6 @@ def _planned_contents(plans: Sequence[WritePlan]) -> dict[str, bytes | None]:
 
 def planned_objects(root: Path, plans: Sequence[WritePlan]) -> set[LiveKey]:
     """Return the objects that the generated Applications deliver after the plans are applied."""
-    # Imported here, because this loads the review, and most fleets have no hand-written Applications.
-    from charts_py.review.fleet.takeovers import live_keys
-
     paths = (f"{plan.output_dir}/{path}" for plan in plans for path in plan.desired)
     return live_keys(paths, _destinations(root, plans).after.deployed)
 

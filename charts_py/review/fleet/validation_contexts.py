@@ -6,19 +6,19 @@ import datetime
 from collections.abc import Sequence
 from functools import cache, partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.waivers import find_waiver
 from charts_py.fleet.problem import FleetError
 from charts_py.generated_files.access_grants import recorded_grants
 from charts_py.review.breakage.context import ValidationContext
-
-if TYPE_CHECKING:
-    from charts_py.contract.external import ExternalObject
-    from charts_py.contract.finding import Finding
-    from charts_py.contract.region import Region
-    from charts_py.contract.settings.environment import Environment
+lazy from charts_py.contract.external import ExternalObject
+lazy from charts_py.contract.finding import Finding
+lazy from charts_py.contract.region import Region
+lazy from charts_py.contract.settings.environment import Environment
+lazy from charts_py.fleet.read import read_fleet
+lazy from charts_py.resources.prerequisites.externals import externals
 
 _MISSING_CLIENT_RULES: Final = (
     "mesh-principal-missing",
@@ -39,8 +39,6 @@ class FleetContexts:
         """Return the context of the regions that share one cluster."""
         if ARGOCD in paths:
             return None  # Synth tolerates no finding about Argo CD's own objects.
-
-        from charts_py.resources.prerequisites.externals import externals
 
         external: list[ExternalObject] = []
         acceptors = []
@@ -72,8 +70,6 @@ class FleetContexts:
         return False
 
     def _read(self, name: str) -> tuple[Environment, ...]:
-        from charts_py.fleet.read import read_fleet
-
         try:
             return read_fleet(self._root / "fleet" / f"{name}.yaml")
         except FleetError:

@@ -17,6 +17,7 @@ from charts_py.resources.credentials.accounts import is_account_rbac
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import BINDINGS, POLICY_BINDING, POSTGRESQL, PROJECT, REDIS, ROLES, ObjectReview
 from charts_py.review.rule_registry import on_apply
+lazy from charts_py.validation.checks.rules.credentials import level_of_values, plain_values
 
 _ESCALATING: Final = frozenset({"bind", "escalate", "impersonate"})
 _ESCALATING_GROUPS: Final = frozenset(
@@ -317,9 +318,6 @@ def secret_store_limited(review: ObjectReview, cluster: ClusterChange) -> Iterat
 
 
 def _plain_values(secret: Manifest | None) -> set[tuple[str, str]]:
-    # Imported here, because most changes have no Secret.
-    from charts_py.validation.checks.rules.credentials import plain_values
-
     values = set()
     for field in ("data", "stringData"):
         # Without its type, the token in a ServiceAccount's Secret counts too.
@@ -334,8 +332,6 @@ def _plain_values(secret: Manifest | None) -> set[tuple[str, str]]:
 def plaintext_secret_committed(review: ObjectReview) -> Iterator[Finding]:
     if not review.is_a("Secret"):
         return
-    from charts_py.validation.checks.rules.credentials import level_of_values
-
     old_values = {value for _, value in _plain_values(review.old)}
     level = level_of_values(entry for entry in _plain_values(review.new) if entry[1] not in old_values)
     if level is not Severity.IGNORE:

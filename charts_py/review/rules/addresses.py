@@ -18,6 +18,7 @@ from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.pod_references import references_to
 from charts_py.review.rule_registry import on_apply, on_prune
 from charts_py.validation.checks.pods import pod_template
+lazy from charts_py.review.breakage.controllers import is_run_by_operator, may_create
 
 _LISTED_USES: Final = 5
 
@@ -65,9 +66,6 @@ def _serves(service: Manifest | None, address: Address) -> bool:
 
 def _doubt(service: ObjectId, cluster: ClusterChange) -> str:
     """Return how a removed Service may still exist, or "" if nothing suggests that."""
-    # Most changes remove no Service, and this module loads a part of the validation.
-    from charts_py.review.breakage.controllers import is_run_by_operator, may_create
-
     context = cluster.region_objects.validation_context()
     if context is not None and not context.is_whole_change_known:
         return "the Service moves to a source that was not evaluated"

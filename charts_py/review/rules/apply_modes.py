@@ -22,6 +22,7 @@ from charts_py.review.model import APPLICATION, ObjectReview
 from charts_py.review.pod_references import CLAIM
 from charts_py.review.rule_registry import on_apply
 from charts_py.validation.argocd_project import entry_matches
+lazy from charts_py.review.breakage.server_side import server_side_risks
 
 
 class _Mode(Enum):
@@ -81,9 +82,6 @@ def server_side_apply_refuses_old_faults(review: ObjectReview) -> Iterator[Findi
     manifests = list(filter(argo.sync_phases, _newly_server_side(review)))
     context = review.region_objects.validation_context() if manifests else None
     if context is not None:
-        # Loading the validation rules takes longer than the review of most changes.
-        from charts_py.review.breakage.server_side import server_side_risks
-
         yield from server_side_risks(manifests, context)
 
 

@@ -15,6 +15,8 @@ from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import Effect, ObjectReview
 from charts_py.review.rule_registry import on_apply, on_prune
 from charts_py.validation.checks.pods import pod_template
+lazy from charts_py.review.breakage.findings import ValidatedChange
+lazy from charts_py.review.breakage.rating import risks_by_culprit
 
 
 @on_apply
@@ -28,10 +30,6 @@ def _risks_by_culprit(cluster: ClusterChange) -> Mapping[ObjectId, Sequence[Find
     context = cluster.region_objects.validation_context()
     if context is None:
         return {}
-
-    # Loading the validation rules takes longer than the review of an image update.
-    from charts_py.review.breakage.findings import ValidatedChange
-    from charts_py.review.breakage.rating import risks_by_culprit
 
     return risks_by_culprit(ValidatedChange(cluster, context))
 

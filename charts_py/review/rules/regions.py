@@ -11,6 +11,7 @@ from charts_py.contract.finding import Finding
 from charts_py.contract.risks import RiskRule
 from charts_py.review.model import REGION, ObjectReview
 from charts_py.review.rule_registry import on_apply, on_leave, on_prune
+lazy from charts_py.contract.settings.dwcp import quorum
 
 _HALF_PERCENT: Final = 50
 
@@ -75,9 +76,6 @@ def _selection(entry: Any) -> tuple[Any, set[str]]:
 def etcd_fault_tolerance_reduced(review: ObjectReview) -> Iterator[Finding]:
     old, new = (integer(side, "spec", "dwcp", "acp", "nodes", default=0) for side in (review.old, review.new))
     if review.is_a(REGION) and 0 < new < old:
-        # Imported here because the import takes longer than the review of a small change.
-        from charts_py.contract.settings.dwcp import quorum
-
         yield Finding(
             RiskRule.FEWER_VOTERS,
             f"etcd shrinks from {old} to {new} members, so the number of member failures that it tolerates "

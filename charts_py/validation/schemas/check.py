@@ -29,6 +29,7 @@ from charts_py.validation.schemas.kubernetes_constraints import (
     QUANTITY_PATTERN,
 )
 from charts_py.validation.schemas.structural import GroupVersionKind, Schema, SchemaError, schemas_from_crd
+lazy from charts_py.inputs.redactor import Redactor
 
 RULE: Final = "schema"
 RULE_MISSING: Final = "schema-missing"
@@ -243,9 +244,6 @@ class Validator:
         """Return the errors without their object, or an empty tuple for a valid object."""
         if self._validator.is_valid(manifest):
             return ()
-        # Imported here, because most runs have no invalid object.
-        from charts_py.inputs.redactor import Redactor
-
         redacted = Redactor().redact(manifest)
         problems = (_finding(error, redacted) for error in self._validator.iter_errors(manifest))
         return tuple(dict.fromkeys(problems))

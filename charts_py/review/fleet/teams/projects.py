@@ -16,15 +16,13 @@ from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
 from charts_py.resources.argocd.projects import Grants, is_pattern
 from charts_py.review.model import ObjectReview
+lazy from charts_py.resources.prerequisites.add_ons import ADD_ONS
 
 _MAX_LISTED: Final = 5
 
 
 @cache
 def _platform_namespaces() -> set[str]:
-    # Imported here, because this loads the generator.
-    from charts_py.resources.prerequisites.add_ons import ADD_ONS
-
     return {
         *(names.NAMESPACE, names.SYSTEM_NAMESPACE, names.DRILL_NAMESPACE, names.RESTORE_NAMESPACE),
         *(chart.namespace for add_on in ADD_ONS for chart in add_on.charts),

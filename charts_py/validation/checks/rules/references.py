@@ -16,6 +16,7 @@ from charts_py.validation.checks.rules.backup import BACKUPS
 from charts_py.validation.checks.rules.mesh import WORKLOAD_SELECTOR_PATHS
 from charts_py.validation.checks.rules.rbac import BINDINGS
 from charts_py.validation.checks.rules.rollouts import ROUTING
+lazy from charts_py.validation.schemas.check import matches_regex
 
 _CLUSTER_SCOPED_KIND: Final = re.compile(r"Cluster.+|.+Cluster.*Issuer|.+Class")
 """Includes the external issuers of cert-manager, such as AWSPCAClusterIssuer and ClusterOriginIssuer."""
@@ -120,9 +121,6 @@ def secret_store_missing(view: ClusterView) -> Iterator[Finding]:
 
 def _admits(view: ClusterView, condition: Mapping[str, Any], namespace: str) -> bool:
     """Follow `shouldProcessSecret` of the External Secrets Operator, where any one field is enough."""
-    # Imported here, because the schema validator is slow to load.
-    from charts_py.validation.schemas.check import matches_regex
-
     has_selector = condition.get("namespaceSelector") is not None
     return (
         namespace in texts(condition, "namespaces")
