@@ -13,7 +13,7 @@ ROOT = Path(__file__).parent.parent
 SERVICE_EXAMPLE = ROOT / "examples" / "team_service"
 NOVACRON = (sys.executable, "-m", "charts_py.cli")
 
-SYSTEM_PATH = f"{sys.base_prefix}/bin:/usr/bin:/bin"
+SYSTEM_PATH = f"{Path(sys.base_prefix).resolve()}/bin:/usr/bin:/bin"
 """What a new computer has: Python and the distribution's programs, but no Go from an upstream archive."""
 
 GIT_ENVIRONMENT = {
