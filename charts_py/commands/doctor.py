@@ -39,7 +39,7 @@ EXIT_CODES = (
 _SYNTH_PACKAGES = ("cdk8s", "constructs", "jsii")
 _PACKAGES = (*_SYNTH_PACKAGES, "jsonschema-rs", "pyyaml")
 _DISTRIBUTIONS = (distributions.FULL, distributions.CLI, distributions.RUNTIME)
-_NODE_MAJORS = (22, 24)
+_NODE_MAJORS = (22, 24, 26)
 """The Node releases that jsii supports without a warning."""
 
 _TEST_TOOLS = (

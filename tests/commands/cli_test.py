@@ -108,6 +108,13 @@ def test_doctor_checks_only_declared_runtime_dependencies(repository):
 
 
 @pytest.mark.slow
+def test_doctor_accepts_the_locked_dependencies(repository):
+    result = repository.novacron("doctor")
+
+    assert result.returncode == exit_codes.OK, result.stdout
+
+
+@pytest.mark.slow
 def test_doctor_rejects_a_jsii_node_that_is_not_nodejs(repository):
     result = repository.novacron("doctor", "--json", JSII_NODE="/bin/echo")
 
