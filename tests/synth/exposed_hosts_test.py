@@ -21,6 +21,7 @@ from tests.fakes.exposed_fleet import (
     widen_the_host_of_an_overridden_team,
 )
 from tests.in_process_cli import novacron
+from tests.repository import git
 
 pytestmark = pytest.mark.slow
 
@@ -454,3 +455,33 @@ def test_load_balancer_is_its_own_risk_if_it_also_exposes_an_older_gateway(tmp_p
     fleet.commit()
 
     assert fleet.risks() == [EXPOSED, EXPOSED]
+
+
+def with_api_host(root):
+    fleet = ExposedFleet.with_teams(root, shop="")
+    with fleet.editing() as settings:
+        settings["regions"][0]["api"] = {"host": "api.example.com"}
+    fleet.commit()
+    return fleet
+
+
+@pytest.mark.parametrize("change", [{"api": {}}, {"api": {}, "dns": None}], ids=["binding", "policy"])
+def test_host_policy_ends_with_its_host_without_a_danger(tmp_path, change):
+    fleet = with_api_host(tmp_path)
+
+    with fleet.editing() as settings:
+        settings["regions"][0] |= change
+    fleet.commit()
+
+    assert ("danger", "admission-weakened") not in fleet.risks()
+
+
+@pytest.mark.parametrize("file", ["Binding.*public-hosts-api", ".*public-hosts"], ids=["binding", "policy"])
+def test_end_of_the_host_policy_is_a_danger_while_its_host_remains(tmp_path, file):
+    fleet = with_api_host(tmp_path)
+
+    (path,) = tmp_path.glob(f"generated/lab/one/core/**/ValidatingAdmissionPolicy{file}.yaml")
+    path.unlink()
+    git(tmp_path, "commit", "--all", "--message=Delete a part of the policy")
+
+    assert ("danger", "admission-weakened") in fleet.risks()

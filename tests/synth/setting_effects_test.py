@@ -68,6 +68,7 @@ SIDE_EFFECTS = {
     "argocd.soak": "With an Argo CD in each cluster, it changes an annotation, but no region waits.",
     "argocd.waveSizes": "With an Argo CD in each cluster, it changes a wave number, but no region waits.",
     "consensus.rights.namespace": "The members receive every entry, even one that no client can match.",
+    "dns.issuer": "With a mesh, it adds the policy for exposed hosts, even if there is no host to protect.",
     "pods.store.tolerations": "Velero's node agent copies them, even if there is no replica store.",
 }
 """These can change a manifest although synth is right that they do not do their job."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from charts_py.contract.accessors import mapping, text
 from charts_py.contract.exposure import (
     WHOLE_HOST,
     Exposure,
@@ -20,10 +21,11 @@ from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import ObjectReview
+from charts_py.review.model import POLICY_BINDING, ObjectReview
 from charts_py.review.rule_registry import on_apply
 from charts_py.review.rules.exposure import AUTHENTICATE_ADVICE, is_expected
 from charts_py.validation.checks.route_backends import VIRTUAL_SERVICE, backends
+lazy from charts_py.resources.mesh import host_policy
 
 
 @on_apply
@@ -103,3 +105,28 @@ def ends_with_route(review: ObjectReview, cluster: ClusterChange) -> bool:
 def _remaining_route_names(cluster: ClusterChange) -> set[str]:
     identities = map(ObjectId.of, cluster.remaining(VIRTUAL_SERVICE))
     return {identity.name for identity in identities if is_route_part(identity)}
+
+
+def protects_no_host(review: ObjectReview, cluster: ClusterChange) -> bool:
+    """Return whether the policy for public hosts, or a binding of it, ends with the Gateways that it read."""
+    if not review.built_in:
+        return False
+    bindings = [
+        each
+        for each in cluster.previous(POLICY_BINDING)
+        if text(each, "spec", "policyName") == host_policy.NAME
+    ]
+    if review.is_a(POLICY_BINDING):
+        bindings = [each for each in bindings if ObjectId.of(each) == review.object]
+    elif review.object.name != host_policy.NAME:
+        return False
+    gateways = list(cluster.remaining("Gateway.networking.istio.io"))
+    return bool(bindings) and not any(
+        _reads(binding, gateway) for binding in bindings for gateway in gateways
+    )
+
+
+def _reads(binding: Manifest, gateway: Manifest) -> bool:
+    reference = mapping(binding, "spec", "paramRef")
+    required, actual = mapping(reference, "selector", "matchLabels"), mapping(gateway, "metadata", "labels")
+    return reference.get("namespace") == ObjectId.of(gateway).namespace and required.items() <= actual.items()

@@ -28,7 +28,7 @@ from charts_py.review.postgresql import is_moved_archive, is_renamed_schedule
 from charts_py.review.restart import autoscalers_of, remaining_workload, rollout_of
 from charts_py.review.rule_registry import on_apply, on_prune
 from charts_py.review.rules.backups import is_for_recovery
-from charts_py.review.rules.claims import ends_with_route
+from charts_py.review.rules.claims import ends_with_route, protects_no_host
 
 _KEEP_DATA_ADVICE: Final = (
     "back up the data first, or set the sync option Prune=false on it and on its Namespace, and let every "
@@ -140,8 +140,10 @@ def needed_object_deleted(review: ObjectReview, cluster: ClusterChange) -> Itera
     if ends_with_route(review, cluster):
         return
     risk = _stopped_workload(review) or _RISK_BY_KIND.get(qualified_kind(review.object))
-    is_temporary_policy = risk is _ADMISSION and is_for_recovery(review, review.old)
-    if risk and not is_temporary_policy and not is_renamed_schedule(review) and not is_moved_archive(review):
+    is_spent_policy = risk is _ADMISSION and (
+        is_for_recovery(review, review.old) or protects_no_host(review, cluster)
+    )
+    if risk and not is_spent_policy and not is_renamed_schedule(review) and not is_moved_archive(review):
         yield risk
     if (
         review.is_a("DatabaseRole.postgresql.cnpg.io")
