@@ -12,6 +12,8 @@ import yaml
 from charts_py import cli
 from charts_py.charts.nodejs import node_executable, npm_command
 from charts_py.contract.manifest import ObjectId
+from charts_py.contract.version import VERSION
+from charts_py.starter.files import starter_files
 from tests.packaging.cdk8s_cli import install_cdk8s_cli
 from tests.repository import ROOT, Repository, clone, program_output, run_program
 
@@ -105,6 +107,16 @@ def test_cdk8s_cli_output_directory_stdout_and_helm_chart_hold_every_object(tmp_
     )
     assert identities(rendered) == second
     assert "{{ $labels." in rendered  # Helm has not evaluated the templates of the alerts
+
+
+def test_app_of_cdk8s_yaml_uses_the_inactive_venv_without_a_warning(tmp_path):
+    starter = starter_files(environment="lab", region="lab-1", version=VERSION, requirement="novacron")
+    app = yaml.safe_load(starter["cdk8s.yaml"])["app"]
+    assert app == yaml.safe_load((ROOT / "cdk8s.yaml").read_text())["app"]
+    (tmp_path / ".venv").symlink_to(sys.prefix)
+
+    result = run_program("sh", "-c", f"{app} --help", cwd=tmp_path, PATH=os.defpath)
+    assert (result.returncode, result.stderr) == (0, "")
 
 
 def test_module_prints_help_instead_of_running_synth(tmp_path):
