@@ -1,4 +1,9 @@
-"""The layout of a fleet repository. All paths are relative to its root."""
+"""The layout of a fleet repository. All paths are relative to its root.
+
+Synth deletes two obsolete kinds of file. `CHART+ID.helm` has a header line, then the arguments of a
+`cdk8s.Helm` as JSON, so synth also warns that the Git history may hold credentials. `app.sources` has only
+line numbers, which NovaCron derives from the app.
+"""
 
 from __future__ import annotations
 

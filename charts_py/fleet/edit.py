@@ -3,6 +3,8 @@
 Comments, quotes, key order, line endings and a byte-order mark are preserved. The result is parsed again and
 compared with the expected data, so a YAML layout that this module does not support causes an error instead of
 a damaged file.
+
+ruamel.yaml is not used, because it reformats users' files.
 """
 
 from __future__ import annotations

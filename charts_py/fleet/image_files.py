@@ -2,6 +2,7 @@
 
 Each entry has the form `NAME: {image: REFERENCE}`, which Renovate's helm-values manager can update. Its
 optional key `regions` pins another image in single regions: `regions: {REGION: {image: REFERENCE}}`.
+That key is new in format 2. Files that are not YAML are ignored.
 """
 
 from __future__ import annotations

@@ -2,6 +2,7 @@
 
 Each layer has its own file, so that the overrides of two teams merge. The entries join those of the fleet
 key `argocd.layers.LAYER.overrides`, so other code reads both from the environment.
+Each entry has the form `REGION: COMMIT`, and a region cannot be in both places.
 """
 
 from __future__ import annotations

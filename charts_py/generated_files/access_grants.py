@@ -3,6 +3,13 @@
 A *grant* is an account of `add_user`, `add_database` or `add_secret`, one policy of `allow_from`, or the
 claim of `expose`. If the chart has its own Application, `core` syncs the grant, independently of the workload
 that needs it.
+
+Each chart that has or had access has a `grants.txt`, with the kept manifests beside it. The file has
+comments, then lines of `kept` or `revoked`, a space and `KIND/NAMESPACE/NAME`. Other lines are ignored. A
+policy's name ends with a dot and 8 hex digits of the SHA-256 of its `from` lists, and the policy itself takes
+that longer name only if its own is in use. Since 4.0.0, the kind `VirtualService` stands for a claim of
+`expose`, with its host's Gateway, Certificate and Secret. Access is restored from a commit before the last
+one only if that commit has this file and the current count in `forgotten.txt`.
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
 """The loader of manifests, Helm values and kustomizations. It reads YAML and JSON as kubectl does. No I/O.
 
 Like kubectl, it splits a file into documents before it parses them, so a mistake spoils only one document.
+
+Neither PyYAML's loader nor ruamel.yaml has kubectl's dialect, in which `n` is false and `017` is 15.
 """
 
 from __future__ import annotations

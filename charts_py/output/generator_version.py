@@ -1,4 +1,8 @@
-"""Records which NovaCron version generated the manifests, so that an older one does not rewrite them."""
+"""Records which NovaCron version generated the manifests, so that an older one does not rewrite them.
+
+The file has comments, then the version on its own line. After a merge conflict, the newest version counts.
+Without the file, any version rewrites the manifests.
+"""
 
 from __future__ import annotations
 

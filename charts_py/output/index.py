@@ -3,6 +3,8 @@
 In `schemas/`, and in the output of releases up to 3.3, the index lists the generated files. Git cannot merge
 two branches that add adjacent lines to such a list, so the index of an output directory is now constant, and
 `ownership.py` recognizes the files.
+
+The lists of releases 3.0 to 3.3 are read, and dropped by the next run.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 The header alone does not prove that a file is generated, because a user's copy has it too. A generated file
 therefore also states where it belongs: a manifest is named after its object, and the header of a file in
-`argocd/` has the file's path.
+`argocd/` has the file's path. Records such as `emptied.txt` are known by their names.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 Each entry is one file whose name is the digest of everything that determines its content. A download runs in
 an empty directory and reads nothing from the repository, so one key cannot affect the entry of another.
+
+The file `v1/KIND-DIGEST` is a packaged chart, a ZIP archive of a Git revision, or a plain file. The digest is
+the SHA-256 of its key.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Name a region's secret store and its entries."""
+"""Name a region's secret store and its entries.
+
+A team's entry is `PREFIXteam__NAMESPACE_NAME`, or `PREFIXteam--NAMESPACE--NAME` if the prefix has no
+underscore. It is a JSON object with the keys of the Secret.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""List the backups of a region, in its own cluster or in that of another region."""
+"""List the backups of a region, in its own cluster or in that of another region.
+
+The Lease `novacron-consensus-founding` in a backup identifies its data. Without it, `novacron restore run`
+requires `--backup`.
+"""
 
 from __future__ import annotations
 

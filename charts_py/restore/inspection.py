@@ -1,6 +1,10 @@
 """Prove that a staged volume is empty before its download, and give back the volumes that were not used.
 
 The result is stored on the PersistentVolume, because it must outlive the staged PVC and the restore.
+
+The annotation is JSON with the restore's ID, the staged PVC's UID, the result, the original reclaim policy,
+and whether the volume existed before. It is ignored once another PVC has the volume. Without it, a download
+that has started continues, and any other volume is inspected.
 """
 
 from __future__ import annotations

@@ -1,6 +1,10 @@
 """Read and write the ConfigMap that has one entry for each unfinished or recent operation.
 
 The entries share one object, so that the API server decides which of two new operations gets a claim.
+
+The ConfigMap has `format`, and for each operation a key `operation.ID` with its `owner`, last `request` and
+`progress` as JSON. Format 1 (3.4.0) and format 2 (3.5.0) are converted at the first write, and the converted
+entry stays until its history is on the volumes. An unknown format requires `--start-over`.
 """
 
 from __future__ import annotations

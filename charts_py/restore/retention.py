@@ -1,4 +1,8 @@
-"""Keep PersistentVolumes when their PVCs are deleted, and return their reclaim policy afterwards."""
+"""Keep PersistentVolumes when their PVCs are deleted, and return their reclaim policy afterwards.
+
+The annotation `novacron.io/reclaim-policy` has the original policy. Without it, the volume keeps `Retain`
+after an undo.
+"""
 
 from __future__ import annotations
 

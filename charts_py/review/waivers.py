@@ -3,6 +3,9 @@
 A waiver lists each risk with its clusters and a digest of the edit. The digest covers neither commits nor
 the unchanged parts of an object, so it survives a rebase. Each risk is matched on its own, so that the
 waivers of stacked changes also accept their sum.
+
+Only the diff of the change that adds a waiver's file reads it. If a release changes the digests, open pull
+requests need a new waiver.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 An app can read any file, so the record covers the whole Git working tree. It is a digest of the files' inodes
 and change times. A branch cannot choose those, so it cannot forge the record by committing one.
+
+Without the record, `novacron diff` reports the app as not evaluated.
 """
 
 from __future__ import annotations

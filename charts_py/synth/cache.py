@@ -3,6 +3,9 @@
 A digest of the fleet files lets other commands tell cheaply that `generated/` is up to date. The list of
 written files lets the next run repair a file whose header an edit has removed. The history of the
 warnings lets it print only the new ones.
+
+`warning-history.json` is an object whose keys are the warnings' digests. `written-files.json` has a list of
+paths for each output directory. Without it, synth asks the user to delete a file that has lost its header.
 """
 
 from __future__ import annotations

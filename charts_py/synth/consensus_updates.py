@@ -9,6 +9,8 @@ block an upgrade, because Argo CD's server-side diff validates the object agains
 
 Charts that cdk8s synthesizes without `novacron synth` skip this module. Their region can still report `Ready`
 for a moment after a sync, and a patch that sets `rollingUpdate` must also set `type: RollingUpdate`.
+
+Its value is the first 32 hex digits of the SHA-256 of the patched template, as JSON with sorted keys.
 """
 
 from __future__ import annotations

@@ -4,6 +4,11 @@ When a DatabaseRole is deleted, CloudNativePG either leaves the role as it is or
 owner of a database. The object therefore stays, without a login or a password, until `--forget-removed`.
 
 Without Argo CD, a Redis user also stays in a disabled form, because `kubectl apply` deletes nothing.
+
+A disabled role has `login: false` and `disablePassword: true`. A call that was removed before 3.7.0 is not
+disabled. A Redis user keeps its Password and its ExternalSecret, whose target becomes `NAME.disabled`,
+without the label `novacron.io/redis-user`. Without Argo CD, synth reads these files and the disabled roles
+from the working tree. Releases before 4.0.0 drop the Redis files, which leaves the user disabled.
 """
 
 from __future__ import annotations

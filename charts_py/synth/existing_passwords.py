@@ -8,6 +8,10 @@ that reuses a removed team's namespace therefore gets another password, even aft
 
 Each version passes the requirement or the salt on to the next one, for as long as it has the role. A region
 that is renamed, or whose environment is renamed, continues the files under its former name.
+
+A derived password is the hexadecimal SHA-256 of `ROLE:SALT:SEED:KEY`, with the entry's key `seed` and the
+role's optional key. The salt is the commit's Unix time and 12 digits of its hash, joined by `-`. Releases
+before 4.0.0 do not read the entry, and keep the password that a cluster has.
 """
 
 from __future__ import annotations

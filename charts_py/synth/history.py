@@ -12,6 +12,10 @@ Each kind has a policy, which reads its records and decides which earlier versio
 
 Commits are read instead of the working tree, so that an object that is generated and removed again between
 two commits leaves no trace. Outside a Git repository, the files on disk stand in for the last commit.
+
+`argocd/forgotten.txt` has comments, then the number of runs of `--forget-removed` on its own line. After a
+merge conflict, the highest count applies. The records of an earlier commit are restored only if it has the
+same count. Version 3.2.0 has no count, and its `.novacron/forget-removed` is ignored.
 """
 
 from __future__ import annotations

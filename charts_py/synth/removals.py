@@ -1,4 +1,13 @@
-"""Compare the new objects with the committed ones, so that Argo CD deletes exactly what was removed."""
+"""Compare the new objects with the committed ones, so that Argo CD deletes exactly what was removed.
+
+What a commit removed is not restored if its Applications lack the annotation `novacron.io/prunes-removed`, as
+those of 3.1.0 do.
+
+A moved object leaves `moved/OWNER/FILE.jsonnet` in its previous directory: the whole object as JSON, with the
+hook annotation `Skip`. `OWNER` is the directory name of its new Application. Without that file, the previous
+Application may prune the object. `emptied.txt` keeps Git from dropping the directory of an Application
+without objects, and its text is only for readers.
+"""
 
 from __future__ import annotations
 

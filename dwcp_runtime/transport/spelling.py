@@ -3,6 +3,13 @@
 exFAT and most SMB shares ignore case, and some file systems ignore Unicode normalization. The name `docs` can
 then refer to an entry that is listed as `Docs`. The rules differ between file systems, so the sender asks the
 receiver to look up each name that is not listed.
+
+A lookup is a directory entry in a dry run's bundle that may replace nothing, and whose link is `lookup`. The
+outcome is CHANGED `new` if the name refers to no entry. Otherwise it is SAME_SIZE with the first 16 bytes of
+the BLAKE3 digest of the listed name, or zeros if the receiver cannot tell.
+
+If two source names refer to one entry, `dwcp` reports the collision and exits with code 8. One file may have
+replaced the other, so the user must rename or exclude one of them.
 """
 
 from __future__ import annotations

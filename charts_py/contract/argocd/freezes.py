@@ -2,6 +2,8 @@
 
 `resources/argocd/freeze_policy.py` enforces them. Both compare wall-clock times in the freeze's time zone,
 so a freeze follows daylight saving time, and the generated files contain no offset.
+
+The annotation has entries of the form `NAME,START,END,TIME_ZONE`, separated by semicolons.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 Such an Application reads each commit on its own, so only the commit's content can hold it. Argo CD cannot
 evaluate this file, and therefore syncs nothing. The rollout's version of the Application excludes the file,
 and has to pass the gates like any other release.
+
+The exclusion also applies to an override's commit. The file stays until `--forget-removed`, and
+`novacron diff` recognizes it by its exact `error` statement.
 """
 
 from __future__ import annotations

@@ -5,6 +5,9 @@ make any two pull requests for one layer conflict. The ID becomes `spec.source.n
 Applications, which Argo CD copies to the status with each comparison.
 
 Synth refuses a hand-written manifest in the directory of a layer with releases, because the ID would omit it.
+
+The ID is the first 32 hex digits of the SHA-256 of the concatenated hex SHA-256 hashes of the files in
+`release.libsonnet`.
 """
 
 from __future__ import annotations

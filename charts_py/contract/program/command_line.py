@@ -1,4 +1,8 @@
-"""The argument parser that all NovaCron programs use."""
+"""The argument parser that all NovaCron programs use.
+
+The programs use argparse, and their own progress display and logging. click, typer, rich and structlog add 50
+to 160 ms to each start, and click rejects abbreviated options.
+"""
 
 from __future__ import annotations
 

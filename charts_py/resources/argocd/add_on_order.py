@@ -1,4 +1,7 @@
-"""Give the add-ons on a hub the waves and the soak of their environment's rollouts."""
+"""Give the add-ons on a hub the waves and the soak of their environment's rollouts.
+
+An add-on has no commit, so `region-order` holds it until the same chart is up to date in earlier regions.
+"""
 
 from __future__ import annotations
 

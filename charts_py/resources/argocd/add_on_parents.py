@@ -4,6 +4,10 @@ A denial fails the whole sync of a parent. Under the shared root Application, a 
 keep every later sync wave from the other environments.
 
 The root keeps skipped copies of the add-ons' Applications until `--forget-removed`.
+
+The Applications stay in `argocd/rollouts/ENVIRONMENT/add-ons/` after the last freeze. Without these files,
+synth moves the add-ons back to the root Application. Argo CD then deletes the parent with its Applications,
+and leaves the add-ons running.
 """
 
 from __future__ import annotations

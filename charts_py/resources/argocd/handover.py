@@ -2,6 +2,8 @@
 
 The rollout's Application lists its handovers in the annotation `labels.HANDOVER`. Each run carries them
 forward until `novacron synth --forget-removed`, because Git does not show when a cluster has completed one.
+
+The annotation has `adopted`, `released` or both.
 """
 
 from __future__ import annotations

@@ -17,6 +17,9 @@ An Application runs one sync at a time, so the syncs of the bad commit must end 
 
 Without a rollout, the first two cases apply to the parent that orders dependent charts. With `per-cluster`,
 its backoff lasts up to a minute. An override bypasses neither a sync window nor disabled auto-sync.
+
+In `argocd/`, an Application's annotation `novacron.io/override` has the commit, `novacron.io/regular-wave`
+has its sync wave without the override, and `novacron.io/held-by` lists the regions that hold it.
 """
 
 from __future__ import annotations

@@ -8,6 +8,11 @@ A record has two jobs:
   one more region, so it has a release only after that release has soaked and the regions have responded.
 
 The CRD does not show that someone has deleted a policy since. `novacron status` reports that.
+
+A record (`novacron.io/v1alpha1`) is named after its rollout, and its `spec.source.name` is the last proved
+release. Its source is `record.jsonnet` in the rollout's directory. As in `applications.jsonnet`, the
+variables `common` and `regions` hold JSON. Frozen add-ons have the manifest `_record.yaml` instead.
+`novacron diff` reads the base commit's files, and reports a deleted program of another form as not evaluated.
 """
 
 from __future__ import annotations

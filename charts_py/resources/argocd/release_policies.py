@@ -4,6 +4,9 @@ The API server evaluates a policy once for each existing parameter, so a validat
 missing record. A mutating policy therefore notes that it has found the release, and a policy without
 parameters requires that note. Without mutating policies, an existing record holds every other release, and
 the first wait for an environment needs an approval, which `novacron approve` gives only after its record.
+
+An approval is the annotation `novacron.io/approved` on a live Application, as `CURRENT..NEW`. `CURRENT` is a
+release ID, a commit or branch if the Application has no ID, or empty before the first deployment.
 """
 
 from __future__ import annotations

@@ -6,6 +6,10 @@ starts a sync wave when the previous wave has been Healthy once. `order_policy.p
 An ApplicationSet's RollingSync is not used, because each of its Applications discovers a new commit
 independently, so a region can start before the regions ahead of it. RollingSync also disables auto-sync, and
 with it self-heal.
+
+A failed rollout retries without limit. When a fix arrives, the mutating policy `end-superseded` terminates
+the sync. Without the mutating policies, or if a user started the sync, each attempt fetches the newest commit
+instead.
 """
 
 from __future__ import annotations

@@ -11,6 +11,18 @@ No field of an Application can change these behaviors of Argo CD:
 
 Argo CD keeps the relevant state in the Application, so the API server can correct it on each write. The
 mutating policies only replace manual steps: no release passes a region because one of them is missing.
+
+The validating policy `reject-cached` keeps an Application Unknown until a comparison has bypassed the cache.
+`confirmations` keeps a confirmed deletion from also approving the deletions of the next sync.
+
+Without them, as on Kubernetes 1.35 or older:
+
+- A rollout repeats a failed comparison only for a region that a later region waits for. Any other Application
+  stays Unknown until the next commit or refresh.
+- A failed sync is retried ten times over eight minutes, and a fix waits for those retries.
+- A fix for an unhealthy release takes about a minute to arrive.
+- After a failed sync, a fix that changes no live object, such as a corrected hook, starts no sync.
+- A sync can wait forever for pods that need a rejected object, such as a Certificate.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Generate what the operator and the restore test need to find the volumes that no backup contains."""
+"""Generate what the operator and the restore test need to find the volumes that no backup contains.
+
+The ConfigMap's key `namespaces` has one namespace on each line.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,9 @@
 The label arrives with the team's layer, which can sync after `core` or stay at an older commit. Velero's
 volume policy cannot name a PVC, and its snapshots ignore the pod's annotation. Admission policies in `core`
 therefore refuse the snapshot and the file system backup. Velero requests neither for a labeled PVC.
+
+The policies' variable `excluded` is a JSON list of regular expressions. Only a shallow clone reads it back,
+for the commit of an override. Without it, a volume that only that commit excludes needs its label.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Generate the CRDs of `novacron.io`. Their spec schemas are derived from the settings classes."""
+"""Generate the CRDs of `novacron.io`. Their spec schemas are derived from the settings classes.
+
+A NovaCronRegion's `status.consensus.updating` records an unfinished update of the etcd members. Without it,
+the restart of the last member reports `MembersAway`.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,10 @@
 
 CloudNativePG's Barman Cloud plugin writes a daily base backup and all WAL files. Together they allow
 point-in-time recovery to any moment in the last 30 days.
+
+The directory is `novacron-postgresql-REBUILDS`, followed by `-pgVERSION` with `postgresql.upgradedTo`. It is
+in `backup.crossRegion`, or in `backup.bucket` without that bucket or with `postgresql.archiveInRegion`.
+Releases before 4.0.0 use only `backup.bucket`.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 Both volumes of a switch record it, so deleting one of them does not make an earlier switch the latest.
 An operation writes the history when it ends. Until then, `including` derives it from the progress.
 The field names are a stored format.
+
+An annotation with an unknown format or another volume's UID is ignored. `novacron restore switch` works
+without the history, but `undo` does not.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Decide which volumes an operation may delete without a confirmation, and which ones keep `Retain`."""
+"""Decide which volumes an operation may delete without a confirmation, and which ones keep `Retain`.
+
+The annotation `novacron.io/provisioned-for` proves that Velero's data mover provisioned a volume for a
+download. Without it, a cancel keeps a volume whose temporary PVC is already deleted.
+"""
 
 from __future__ import annotations
 

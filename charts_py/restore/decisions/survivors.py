@@ -2,6 +2,10 @@
 
 The name of a PVC does not identify its data. A namespace that is lost twice leaves two disks for each name,
 one of them empty, and another team may have used the same names.
+
+The annotation `novacron.io/survived` has the UIDs of the PersistentVolume and its lost PVC, and the restore's
+ID, separated by slashes. It is ignored if either UID differs. Without it, a switch of etcd must name each
+member's volume.
 """
 
 from __future__ import annotations

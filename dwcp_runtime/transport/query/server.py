@@ -1,4 +1,26 @@
-"""The server side of queries: validates an ASK frame and streams the response."""
+"""The server side of queries: validates an ASK frame and streams the response.
+
+These are the requests, with their parameters and responses:
+
+- `list` takes the names to list, or none for the whole directory. `deep` recurses, `digests` includes content
+  digests, `itself` lists directories instead of their contents, and `arriving` includes partial transfers.
+  The response's `entries` are arrays of name, mode, size, Unix time in nanoseconds, user, group, symlink
+  target, and digest or null. Its `arriving` are arrays of name or null, size, bytes received, and Unix time
+  in seconds.
+- `send` takes one directory. `archive`, `checksum`, `dry`, `deletes`, `patterns`, `streams`, `level`, `rate`
+  and `patience` correspond to the options of `dwcp send`. The server sends the directory over connections
+  that it requests with CALL. The response has `changes`, which are arrays of name and outcome, and the
+  summary `report`.
+- `remove` takes the names to remove. `deep` removes directories recursively. `only` has, for each name, the
+  digest of the directory as the client listed it (see `removal`), or null if it is not a directory. An entry
+  that no longer matches is kept. The response's `removed` counts the removed files and directories.
+- `renew` requires the RENEWAL capability. It takes the hexadecimal SHA-256 of the client's `tls.crt`, a zero
+  byte and its `ca.crt`. The response has the client's newest `tls.crt`, `tls.key` and `ca.crt` in PEM, unless
+  it already has them. The server identifies the client by its certificate.
+
+A client sets `spellings` in `list` and `remove`. Without it, a 3.7.0 server refuses to remove respelled
+entries.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,22 @@
-"""Sync reports: a host tells a receiver why it could not send a VM's recovery point."""
+"""Sync reports: a host tells a receiver why it could not send a VM's recovery point.
+
+The request is `{"sync": {...}}`, with these fields:
+
+- `vm` and `uuid` identify the VM as in a recovery point. `uuid` is null if it is unknown.
+- `error` is the reason. The receiver keeps 1,000 characters and replaces control characters. With `off`, null
+  withdraws this host's failure, because the VM's final recovery point is current. Without `off`, null
+  announces the VM's first sync.
+- `off` is true if the VM is shut off on this host. For a stored VM, such a failure counts only with `uuid`,
+  and only from the host that last sent the VM.
+- `final` is optional. It has the `point` that the host sent as the VM's final recovery point, and the `host`
+  in its record.
+- `host` is optional, and is the `host` in this host's records. Without TLS, it decides whether a pending VM
+  supersedes a stored one.
+
+The receiver keeps one failure per VM, with its own time. A VM that it does not store for this host or the
+host's group becomes pending. The response is `{"end":true}`. It also has `"resend":true` if the final
+recovery point is missing or damaged, and no other host has sent a newer one.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Tell a peer that its request is stuck on a hung volume, because PINGs alone would keep it waiting."""
+"""Tell a peer that its request is stuck on a hung volume, because PINGs alone would keep it waiting.
+
+A request is stuck if it has made no progress, and the volume has neither answered a probe nor completed a
+write for four seconds.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Send directories and multiple files.
 
 The receiver reports which files it lacks. Small files are then sent in bundles, and each large file as a
-separate transfer.
+separate transfer. A file is large from 8 MiB.
 """
 
 from __future__ import annotations

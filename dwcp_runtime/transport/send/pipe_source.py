@@ -1,6 +1,8 @@
 """A block source that reads from a pipe.
 
 The size is known only at the end, and each byte can be read only once.
+
+If the sender cannot tell that a pipe is complete, it may replace no existing file (`replaces` is `nothing`).
 """
 
 from __future__ import annotations

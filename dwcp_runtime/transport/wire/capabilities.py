@@ -1,4 +1,10 @@
-"""Optional protocol features and limits. Each peer offers its own in HELLO; both use the common subset."""
+"""Optional protocol features and limits. Each peer offers its own in HELLO; both use the common subset.
+
+If either peer lacks `LINKS`, each name of a hard-linked file becomes a separate file.
+
+`dwcp` offers every capability, unless it restricts a connection: the download of one file accepts only that
+file, and only enrolled hosts get RENEWAL.
+"""
 
 from __future__ import annotations
 

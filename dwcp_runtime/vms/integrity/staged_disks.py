@@ -3,6 +3,9 @@
 A disk of the next recovery point starts as a clone, link or copy of a stored disk, its base. The scrub does
 not read staged disks, so a staged disk is trusted only while its base is stored, intact and unchanged.
 Otherwise its blocks are checked. The bad ones are reported as missing, so any sender resends them.
+
+`next/DISK.base` is JSON with the recovery `point` that the disk was cloned from, and the `state` of that
+file. Without it, the disk is verified before it is used.
 """
 
 from __future__ import annotations

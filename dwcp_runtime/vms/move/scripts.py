@@ -1,6 +1,12 @@
 """The shell scripts that a migration runs on the target host. No I/O.
 
 The target directory may hold the files of other VMs. `start.ownership` explains how they are protected.
+
+The marker `never-ran` is in the VM's work directory. Release c649cb13 wrote `.never-ran` next to the disks,
+and that marker counts only if it names the same disk content.
+
+Unlike a failover, a migration undefines an earlier instance of the VM on the target. It keeps whatever it
+would overwrite in a `before-*` subdirectory of the disk directory.
 """
 
 from __future__ import annotations

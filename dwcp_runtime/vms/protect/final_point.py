@@ -1,4 +1,9 @@
-"""Ensures that a VM that is shut off gets one final recovery point, and no more until its disks change."""
+"""Ensures that a VM that is shut off gets one final recovery point, and no more until its disks change.
+
+`.final-HASH` in the state directory is JSON with the VM's `uuid`, the `version` of its disks and definition,
+which is null while it runs, and the name of the final `point`. Without the file, `--all` skips the VM until
+it runs. Without `point`, which 3.2.0 omits, the recovery point is sent once more.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,8 @@
 It implements the subset that QEMU needs: the fixed newstyle handshake and structured replies, with one
 request at a time per connection. The protocol is specified in
 https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md.
+
+libnbd is not used, because it has no wheels.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""A client for the QEMU Machine Protocol (QMP) over a Unix socket, with file descriptor passing."""
+"""A client for the QEMU Machine Protocol (QMP) over a Unix socket, with file descriptor passing.
+
+qemu.qmp is not used, because it is licensed under the LGPL, and one of its modules under the GPL-2.0.
+"""
 
 from __future__ import annotations
 

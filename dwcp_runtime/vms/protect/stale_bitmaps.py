@@ -3,6 +3,9 @@
 libvirt forgets the checkpoints of a transient domain when it stops, and those of a detached disk are deleted
 without their bitmaps. The bitmaps stay in the images. A renamed domain keeps checkpoints whose key was
 derived from its old name.
+
+Names have the form `dwcp-KEY-TIME-DISK-FINGERPRINT`. Release c649cb13 and earlier use `dwcp-KEY-TIME`, so
+after an upgrade from them or a downgrade to them, the first sync reads all disks in full.
 """
 
 from __future__ import annotations

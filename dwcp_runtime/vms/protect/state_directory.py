@@ -1,4 +1,8 @@
-"""Names the files in the state directory of `dwcp protect` (`--state`), and the key in its bitmap names."""
+"""Names the files in the state directory of `dwcp protect` (`--state`), and the key in its bitmap names.
+
+A VM's state file has a line of JSON, each disk's run-length encoded block digests (`DigestTable.pack`), and a
+checksum. It is a cache: after a file in another format, the next sync reads all disks in full.
+"""
 
 from __future__ import annotations
 

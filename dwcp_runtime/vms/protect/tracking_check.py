@@ -6,6 +6,12 @@ replication interval.
 
 Each sync also compares the end of the disk. QEMU marks no block when a disk is shrunk and grown back, but
 if that changes any data, it changes the last block that had data.
+
+`.compared-HASH` in the state directory is JSON with the time `at`, and `next_block` for each disk. Without
+it, the comparison starts at the first block.
+
+If a block differs, `dwcp protect` logs a warning and compares all blocks, so the new recovery point is
+correct. Earlier recovery points are not repaired.
 """
 
 from __future__ import annotations

@@ -3,6 +3,8 @@
 A separate process freezes the file systems and thaws them again, even if this process is killed or has
 stopped waiting for a slow guest. libvirt refuses to freeze a guest that another program has frozen, so such a
 guest is never thawed.
+
+libvirt-python is not used, because it has no wheels.
 """
 
 from __future__ import annotations

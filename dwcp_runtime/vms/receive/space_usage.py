@@ -1,4 +1,8 @@
-"""Measure the disk space that a VM's recovery points take. Blocks that they share count once."""
+"""Measure the disk space that a VM's recovery points take. Blocks that they share count once.
+
+If its host has a quota, a recovery point's `size.json` caches the `added` bytes, with the `previous` recovery
+point and the directory's `inode`. The size is measured again if that file is missing or outdated.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,9 @@
 """Fails over one VM: restores it from a recovery point, commits the failover and starts it under libvirt.
 
 An interrupted failover is resumed. Its state is stored in `.starts/NAME.json` in the images directory.
+
+Each release ignores the fields that it does not know, such as `skipped` and `disconnected`, which 4.0.0
+added.
 """
 
 from __future__ import annotations

@@ -10,6 +10,9 @@ a rollback to a version that does not write it, the backup grows but still conta
 
 Velero also obeys a `.kopiaignore` or `CACHEDIR.TAG` file that a user has sent to the replica store. The event
 `backup-may-exclude-vms` asks the user to delete such a file.
+
+The file in a VM's directory lists `next/` and then the recovery points in order of arrival.
+`.dwcp/.kopiaignore` lists the partial files. The replica store recreates both.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """JSON objects that contain their own checksum, so that a flipped bit does not pass as another value.
 
 Earlier releases ignore the field `checksum`, and omit it when they write the file.
+
+The checksum is the SHA-256 of all other fields, as compact JSON with sorted keys. A file without a checksum
+is accepted, so remove the checksum from a file that you edit.
 """
 
 from __future__ import annotations

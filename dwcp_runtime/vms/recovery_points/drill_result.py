@@ -1,4 +1,7 @@
-"""Store the reported result of the last drill (test failover) of all VMs in `.drill.json`."""
+"""Store the reported result of the last drill (test failover) of all VMs in `.drill.json`.
+
+Without `.drill.json`, the region reports that no test has run.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The last failed attempt to send a VM's recovery point. It is reported until a recovery point arrives."""
+"""The last failed attempt to send a VM's recovery point. It is reported until a recovery point arrives.
+
+`failed-attempt.json` has the attempt's time (`at`), `error` and `code`, the `host` if one reported it, and
+`since`, the time of the first of several consecutive failures.
+"""
 
 from __future__ import annotations
 

@@ -10,6 +10,9 @@ guess an ID that was given to another host. Its recovery points are stored as di
 
 A failover from another replica store gives the VM an ID that is unknown here. The VM also keeps its earlier
 IDs, which prove that it descends from the current side.
+
+Without `starts.json` and the failover IDs, a committed failover stays in effect, and every recovery point
+that arrives later counts as diverged.
 """
 
 from __future__ import annotations

@@ -2,6 +2,11 @@
 
 Each one is a file in `recovery-points/.pending`. It has no directory and no handle, so it never takes a name
 from a stored VM. It is listed under a name that is free at the time.
+
+The file has the VM's `name` and `uuid`, its `owner` and that host's `group`, the times of the first and last
+report (`since`, `at`), the last `error`, the name that the `host` gave itself, and the name that the VM keeps
+in listings (`listed_as`). It is removed once the VM has a directory. If it is missing, the VM is listed again
+after its host's next failed attempt.
 """
 
 from __future__ import annotations

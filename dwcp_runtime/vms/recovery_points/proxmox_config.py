@@ -2,6 +2,9 @@
 
 The file has notes, then options, then sections for pending changes and snapshots. A recovery point includes
 only the part before the sections.
+
+The last line of a recovery point's notes is `#novacron:firewall=on` or `off`. Without it, the VM's firewall
+counts as enabled. Releases before 4.0.0 drop the line in a failover.
 """
 
 from __future__ import annotations

@@ -3,6 +3,16 @@
 The record (`point.json`) comes from the host and arrives last. It describes the VM and identifies each disk
 by a digest. The seal (`sealed.json`) is written by the replica store. It holds the time at which the recovery
 point was complete and the state of its files.
+
+Earlier releases omit some fields:
+
+- Without `omitted`, the record's own values apply.
+- Without `stopped` and `autostart`, the VM counts as running and without autostart.
+- Without `started`, `--point-in-time` detects a wrong host clock only if the timestamps go backwards.
+- Without `bad_runs`, which has up to 256 pairs, the repair reads the disk to find the bad blocks.
+- Without `week_points`, the number follows from `keep`, so that the VM takes no more copies than before. It
+  ranges from 0 to 7: each seal takes over the VM's highest value, and a VM's first seal has 7. Releases
+  before 4.0.0 ignore it, and retain only the latest `keep` recovery points.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 The reserve is a few allocated files. Unlike a limit on what hosts may write, it also holds if another program
 fills the volume. No recovery point is accepted while the reserve is incomplete.
+
+The files have no content. The next sync allocates missing or sparse ones again.
 """
 
 from __future__ import annotations

@@ -12,6 +12,9 @@ confirms, so a jump of either clock can postpone a deletion but cannot cause one
 
 Backup tools usually retain the last backup of a day. Here, each new recovery point would replace that one, so
 a host that sends many could erase the earlier ones of the day. The first one expires only with time.
+
+Releases 3.3.0 to 3.7.0 created the empty file `.daily-by-default` on a file system with reflinks. While it
+exists, the daily recovery points are added to the host's number, even without reflinks.
 """
 
 from __future__ import annotations

@@ -4,6 +4,18 @@
 the RETENTION capability, the sender therefore also puts it into the name of each file:
 
     recovery-points/VM/next[@UUID]+keep=N+start=DIGEST/DISK.raw
+
+`N` is the sender's `--keep`. `DIGEST` is the first 16 bytes, in hexadecimal, of the BLAKE3 hash of the VM's
+latest failover ID, or of the empty string if it has none.
+
+Before each disk, a receiver that is short of space prunes to `N`: either the current or the diverged recovery
+points, whichever `DIGEST` belongs to. It ignores `N` if it does not know the failover ID.
+
+A receiver without reflinks reports the cost of retention with a VM's first recovery point, and with each one
+while the retention does not fit. It sends UNPACKED with entry 0 CHANGED before the record's FINISHED. The
+detail is a JSON array: the bytes of one recovery point, `N`, the number of recovery points in the receiver's
+own policy, and the bytes available to the VM. A sender whose record lists `keep` under `omitted` gets this
+report too.
 """
 
 from __future__ import annotations

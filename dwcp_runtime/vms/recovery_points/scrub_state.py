@@ -3,6 +3,9 @@
 A scrub pass walks through the VM's disks once, and checks each window in all recovery points that exist at
 that moment. A recovery point that arrives later takes each block either from one that was checked or from the
 source. The start of the last complete pass therefore holds for all recovery points, including future ones.
+
+`scrub.json` has the start and end of the last complete pass, and the position of the current one. Without it,
+the VM counts as never verified, and a pass starts.
 """
 
 from __future__ import annotations

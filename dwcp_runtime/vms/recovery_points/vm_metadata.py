@@ -2,6 +2,9 @@
 
 The name of that directory is the VM's handle. It does not change when the VM is renamed, and the rest of the
 replica store refers to the VM by it.
+
+`machine-copy.json` is identical, and is read only if `machine.json` is damaged. The next sync or scrub pass
+updates an outdated copy. Without `machine.json`, the VM is identified from its recovery points.
 """
 
 from __future__ import annotations

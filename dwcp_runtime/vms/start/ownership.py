@@ -5,6 +5,8 @@ therefore proves nothing. Each VM has a private work directory inside that direc
 the VM's identity. A script builds every file there, records its inode, size and modification time in
 `created`, and renames it into place without replacing anything. A file is ours only while it matches its
 record, so a disk stops being ours as soon as a VM writes to it.
+
+Each line of `created` has an inode, a size, a modification time and a file name.
 """
 
 from __future__ import annotations

@@ -4,6 +4,8 @@ Names are not proof of ownership: two hubs may have NovaCronClusters with the sa
 point to the wrong cluster. Objects are therefore labeled with the UID of the NovaCronCluster that requested
 them. The namespace `novacron`, which every region has and which is never deleted, is labeled first. Its owner
 owns the cluster.
+
+The operator labels the objects of a release before c649cb13 only if no other owner could have created them.
 """
 
 from __future__ import annotations
