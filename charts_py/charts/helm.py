@@ -1,4 +1,9 @@
-"""Describe a region's cluster to the Helm charts in its app. `_jsii/src/helm.ts` builds Helm's flags."""
+"""Describe a region's cluster to the Helm charts in its app. `_jsii/src/helm.ts` builds Helm's flags.
+
+A chart sees the stable APIs of the region's Kubernetes version, those of the add-ons that the region needs,
+those of the CRDs under `existing` whose schema NovaCron bundles, and those of the CRDs in `fleet/manifests/`
+and in constructs that the app created earlier.
+"""
 
 from __future__ import annotations
 

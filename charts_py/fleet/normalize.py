@@ -1,4 +1,8 @@
-"""Turn a document that a user wrote, exported or rendered into the object to deploy. No I/O."""
+"""Turn a document that a user wrote, exported or rendered into the object to deploy. No I/O.
+
+If an Argo CD or Helm hook has only `generateName`, NovaCron derives a name from that prefix and the hook's
+phase, such as `migrate-presync`. The hook still runs on every sync, but each run replaces the previous one.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Stand in for the helm-secrets plugin: give Helm a placeholder for each encrypted value. No I/O."""
+"""Stand in for the helm-secrets plugin: give Helm a placeholder for each encrypted value. No I/O.
+
+The placeholder of a string is `novacron-encrypted`. An object that exists only for the real values is not
+rendered.
+"""
 
 from __future__ import annotations
 

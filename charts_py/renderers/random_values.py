@@ -1,4 +1,10 @@
-"""Mark the values that differ between two renderings of one commit, such as generated passwords. No I/O."""
+"""Mark the values that differ between two renderings of one commit, such as generated passwords. No I/O.
+
+Such a value appears as `(random)`. A sync replaces it, so the diff reports `random-value-rotated`, unless the
+Application ignores that path with `RespectIgnoreDifferences=true`.
+
+An encoded value that is partly random is not compared at all.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Run helm or kustomize on staged files, without the user's other files, variables or network."""
+"""Run helm or kustomize on staged files, without the user's other files, variables or network.
+
+The tools run no plugin, function or post-renderer, and get no environment variable except `PATH` and, without
+Landlock, `HOME`.
+"""
 
 from __future__ import annotations
 

@@ -4,6 +4,9 @@ These objects go to Karmada's own API server. The first region of the federation
 its PropagationPolicy. Each region has an OverridePolicy for its own pod template. The first region is
 synced first, so it also contains an initial OverridePolicy for each other region. See
 `docs/guides/federation.md`.
+
+Argo CD reports an OverridePolicy as Healthy as soon as it is applied, so the other regions do not wait for
+each other.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 The Opstree redis-operator runs the servers. Clients connect to the Service `novacron-redis-leader` with TLS
 and the password in the Secret `novacron-redis`, and discover the shards from there.
+
+While a restarted server copies its data, the master buffers new writes, up to 10% of the memory request and
+at least 256 MiB. If the buffer overflows, the sync starts over.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 A *helper* pod mounts the new volumes of one pod of a workload. It makes the scheduler choose their zone,
 shows that they are empty, receives the downloads, and measures the result.
+
+A backup from NovaCron 3.1 or earlier restores every recovery point as a full copy, so the replica store may
+not fit into its new volume. The remedy is a newer backup, with `--start-over`.
 """
 
 from __future__ import annotations

@@ -3,6 +3,8 @@
 Argo CD runs such a hook before it applies the ExternalSecret, so the sync would never finish. The hook moves
 to the Sync phase instead, between the credentials and the other objects. The credentials cannot become hooks,
 because Argo CD would recreate them in every sync, and never prune them.
+
+The hooks that run after it move too.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 The files of a kept grant do not change, so the cluster sees no update and generates no new password. Only a
 claim loses its fallback.
 When the chart itself is removed and no override runs it, its grants are revoked.
+
+A release keeps the team's previous Secrets until it is healthy, so the old pods keep running while it waits
+for `core`.
 """
 
 from __future__ import annotations

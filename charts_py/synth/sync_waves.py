@@ -2,6 +2,8 @@
 
 A dependent object moves to a later wave, and what it requires stays where it is. In the other direction, a
 migration Job would run before the ConfigMaps and ServiceAccounts that it needs but does not declare.
+
+The autoscalers and PVCs of a dependent object move with it.
 """
 
 from __future__ import annotations

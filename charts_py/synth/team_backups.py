@@ -1,4 +1,8 @@
-"""Put the volumes of a region's final objects in its Schedules, or label them as excluded. No I/O."""
+"""Put the volumes of a region's final objects in its Schedules, or label them as excluded. No I/O.
+
+Each PVC and template that its pods list in the annotation `backup.velero.io/backup-volumes-excludes` gets the
+exclusion label.
+"""
 
 from __future__ import annotations
 

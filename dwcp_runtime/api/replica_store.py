@@ -1,4 +1,8 @@
-"""An HTTP client for the region's replica store, using the admin port that every agent has."""
+"""An HTTP client for the region's replica store, using the admin port that every agent has.
+
+The routes for images, replication jobs and VMs return 404 if the region has no replica store. They return 502
+or 503 while the replica store or the consensus cluster is unavailable.
+"""
 
 from __future__ import annotations
 

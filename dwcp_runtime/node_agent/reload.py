@@ -1,6 +1,6 @@
 """Reload a file when it changes.
 
-An invalid file is only counted and logged, and the previous version stays in use.
+An invalid file is only counted and logged as `reload-refused`, and the previous version stays in use.
 
 The agent polls every few seconds instead of using inotify. Mounted volumes, bind mounts and network file
 systems replace files in ways that inotify misses, and `stat` is cheap.

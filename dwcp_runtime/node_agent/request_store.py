@@ -5,6 +5,9 @@ The file is locked while the transfer runs, so only one of several agents that s
 
 The outcome of a transfer with a client-chosen ID is stored too. Repeating the request returns that outcome
 instead of starting a second transfer, even on another agent that uses the directory.
+
+The next agent that uses the same data directory resumes interrupted transfers under their original IDs, for
+up to 7 days.
 """
 
 from __future__ import annotations

@@ -9,6 +9,9 @@ Both sides use these rules:
   For subdirectories, see `unmounted_directories`.
 - Without an explicit request, a receiver removes only single entries: a file or link where a directory is to
   be created, or an empty directory. rsync does the same without `--delete` and `--force`.
+
+A file or symlink that was named on the command line never replaces a nonempty directory. If the directory
+contains an excluded file, or deleting it would exceed `--max-delete`, the whole directory is kept.
 """
 
 from __future__ import annotations

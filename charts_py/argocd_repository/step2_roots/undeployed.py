@@ -2,6 +2,9 @@
 
 An Application in another repository, or one that was created in the web UI, can deploy them. NovaCron assumes
 so, unless the repository shows that its own Applications are all that there are.
+
+A repository shows that if it creates its own Applications, and those read most of its manifests. Otherwise,
+or with `--cluster`, each manifest and each top-level kustomization counts as deployed, with pruning.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Assign each object to a cluster and a namespace. All compared revisions use the same cluster names."""
+"""Assign each object to a cluster and a namespace. All compared revisions use the same cluster names.
+
+A cluster that is addressed by both `name` and `server` counts twice, unless a Secret or the settings file
+lists it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""Decide the state of a changed file from the evidence about it. No I/O."""
+"""Decide the state of a changed file from the evidence about it. No I/O.
+
+- `evaluated`: a source or a generator reads the file, and NovaCron compared the results.
+- `not deployed`: no source reads the file, and NovaCron understands every Application that could.
+- `excluded`: no compared source reads the file, and it is outside the directory or the settings file excludes
+  it.
+- `not evaluated`: the change can reach a cluster, and NovaCron has no objects to compare.
+"""
 
 from __future__ import annotations
 

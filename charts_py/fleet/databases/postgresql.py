@@ -1,4 +1,8 @@
-"""Parse and validate a parameter as PostgreSQL does."""
+"""Parse and validate a parameter as PostgreSQL does.
+
+Free text, such as a time zone, is not checked. Neither are the parameters of extensions other than
+`auto_explain`, `pg_stat_statements` and `plpgsql`.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,15 @@
 
 For Argo Rollouts, an empty result is an error, which it repeats, and NaN is a failed measurement. A check
 passes without requests only if Prometheus has the counters that would show them.
+
+The latency check does not count the transfer time of disk images.
+
+Two minutes after the new version starts to get traffic, Argo Rollouts takes five measurements, one per
+minute. It rolls the version back if a check fails twice, or three times for `store-error-rate`.
+
+`error-rate` counts the API's own 5xx errors. `store-error-rate` counts the requests that find the replica
+store or etcd unavailable, although both are up. `gateway-error-rate` counts the gateway's 5xx responses, and
+requires `serviceMesh.enabled` and `api.host`.
 """
 
 from __future__ import annotations

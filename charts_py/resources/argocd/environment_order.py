@@ -6,6 +6,11 @@ Later waves follow the first one, so a newer release in the earlier environment 
 All environments of a chain use the first one's shard. While the earlier environment has an override, every
 wave waits for the release `overridden`, which no record has. An ordered layer needs an approval for its first
 release if the hub lacks the mutating policies. The gates apply only to a write that changes the release.
+
+If another team merges, or a commit changes only staging, production keeps running, and a soak of another
+layer continues. A commit that changes only production proceeds if the layer is healthy in staging, which
+starts no new soak. If the layer changes again, production waits for the newer change. If only staging
+changes, a rollout that has passed its first wave continues.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 A rollout itself is Degraded during a normal canary, and retries during a normal soak. The trigger therefore
 mainly watches the regions' Applications. The alert also has a history, and limits how long a rollout takes.
+
+The trigger fires after three failed sync attempts, after five minutes of an error, when a region has been
+syncing or unhealthy for 30 minutes, and for an override that is 24 hours old. A soak, a freeze, a wait for
+staging or an approval, a shorter canary, a lost region and a pending manual sync do not fire it.
 """
 
 from __future__ import annotations

@@ -5,6 +5,9 @@ form a consistent cluster. A backup therefore contains one verified snapshot, in
 and no member data. Velero first runs `SAVE_COMMAND` in the pod and then copies the volume to object storage
 file by file, which needs no storage snapshots. If the command fails, Velero skips the pod and marks the
 backup as PartiallyFailed.
+
+Before Velero 1.18.3, one file system backup that times out removes all others from the backup, including the
+etcd snapshot.
 """
 
 from __future__ import annotations

@@ -1,6 +1,10 @@
 """Decide which namespaces the Schedules include besides the configured ones.
 
 A backup also has every Secret of its namespaces, so a namespace without volumes stays out.
+
+A namespace has volumes if it has a PVC, or an object that creates or mounts one. A custom resource whose
+operator may create PVCs counts, and so does the destination of the user's own Argo CD Application, except in
+the namespaces of Argo CD and the built-in add-ons.
 """
 
 from __future__ import annotations

@@ -6,6 +6,9 @@ volume, including the emptyDir with the etcd snapshot, gets a file system backup
 otherwise a snapshot.
 
 Velero rejects the whole backup if it does not know a condition. Use only those of Velero 1.18.0.
+
+A VolumeSnapshotClass in `existing` gives the replica store snapshots, but does not override pod annotations,
+because synth does not know its driver.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 The first policy that selects a pod denies all of its other traffic. Each policy is therefore generated only
 if another one already restricts the same pods.
+
+An AuthorizationPolicy that already admits some of the gateway's requests is not widened.
 """
 
 from __future__ import annotations

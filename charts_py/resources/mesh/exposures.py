@@ -1,4 +1,9 @@
-"""Generate the Istio objects and the certificate of `Mesh.expose`. `contract/exposure.py` explains them."""
+"""Generate the Istio objects and the certificate of `Mesh.expose`. `contract/exposure.py` explains them.
+
+With team Applications, a Service that is already exposed gains and loses hosts and paths when `core` syncs. A
+previous URL ends when the team's release has synced too. For this, the gateway's VirtualService has a second
+rule, which `istioctl analyze` wrongly reports as unreachable.
+"""
 
 from __future__ import annotations
 

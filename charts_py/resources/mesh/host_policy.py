@@ -2,6 +2,9 @@
 
 The policy reads the hosts from their live Gateways, so it covers a host for exactly as long as it is served.
 It admits wildcards, because Envoy prefers the owner's exact name.
+
+Only synth refuses what takes several objects, such as two TLS servers for one host, which would stop port 443
+for all hosts.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 A proxy notices a silent pod only when its own timeout expires. A client that gives up first teaches the proxy
 nothing, so each attempt has a timeout that is shorter than the clients' timeouts.
+
+Reads are retried after a timeout, a reset or a 503, and a retry can go to another zone. An attempt times out
+after 10 seconds for the API. For etcd, the limit is 3 seconds for a read and 8 seconds for a write.
 """
 
 from __future__ import annotations

@@ -2,6 +2,11 @@
 
 Clients connect to the Service `novacron-postgresql-pooler`. The user name, password and database name are in
 the Secret `novacron-postgresql-app`, which CloudNativePG creates.
+
+Four parameters follow the memory request: `shared_buffers` (1/4), `effective_cache_size` (3/4),
+`maintenance_work_mem` (1/8) and `work_mem` (1/1024).
+
+If the fullest of three zones has N instances, N replicas must confirm each commit.
 """
 
 from __future__ import annotations

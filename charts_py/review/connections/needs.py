@@ -1,4 +1,8 @@
-"""Infer the connections that the workloads of one revision need, and decide which of them are blocked."""
+"""Infer the connections that the workloads of one revision need, and decide which of them are blocked.
+
+A workload needs DNS, the Services and URLs that its configuration names, and the API server if its
+ServiceAccount has a role.
+"""
 
 from __future__ import annotations
 

@@ -6,6 +6,8 @@ store's token, which every API server of the region has, and the signature cover
 token. A scoped token therefore becomes invalid at EXPIRY, or as soon as either of those tokens does.
 
 A token that a single sign-on user requested has the user's name, in base64url, before the signature.
+
+A scoped token cannot replace a later failover from another recovery point.
 """
 
 from __future__ import annotations

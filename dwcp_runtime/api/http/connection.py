@@ -5,6 +5,9 @@ The limits are on the time and size of a request head, and on the number of conn
 aiohttp has no public hook between the first byte of a request and its handler. `Connection` therefore reads
 `_request_count`, `_request_in_progress` and `_task_handler`, and `pyproject.toml` allows only the minor
 version of aiohttp with which `connection_test.py` checks them.
+
+Each process accepts 10,000 connections, and closes one after 620 idle seconds. A request's head can have 32
+KiB, and the request must arrive within 10 seconds.
 """
 
 from __future__ import annotations

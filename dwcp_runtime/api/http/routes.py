@@ -2,6 +2,9 @@
 
 It dispatches requests to their handlers. The OpenAPI document is generated from it, using the request and
 response models and their docstrings.
+
+Parameters are never ignored. An unknown or repeated query parameter returns 400, as does a change with a
+precondition header that its route does not support. Names in paths are URL-encoded.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""The `/v1/images` routes: list, inspect, upload, download and delete disk images in the replica store."""
+"""The `/v1/images` routes: list, inspect, upload, download and delete disk images in the replica store.
+
+An upload from a pipe has no `Content-Length`, so the API cannot tell whether it is complete. It returns 411
+instead of replacing an existing image, unless the upload has a checksum or `If-Match`.
+"""
 
 from __future__ import annotations
 

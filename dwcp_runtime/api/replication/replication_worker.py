@@ -4,6 +4,8 @@ One API server of the region is elected to do this, and its successor resumes wh
 is recorded in etcd before it is sent to the replica store, under an ID that the store starts only once. A new
 leader can therefore repeat the request safely. A former leader that was paused does no harm, because every
 write is conditional on its fencing token.
+
+Up to 16 jobs run at a time for each destination region.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 etcd's revision increases with every write, so the revision of a lock key is a fencing token. The holder sends
 it with its requests, and the protected resource rejects any token that is lower than one it has already seen.
+
+`If-Match` and `If-None-Match` apply to a single key, so a transaction or a prefix deletion rejects them with
+400.
 """
 
 from __future__ import annotations

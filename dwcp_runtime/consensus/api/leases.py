@@ -3,6 +3,9 @@
 A lease that is not renewed within its TTL expires, and its keys are deleted in one revision. A new leader
 restarts the TTL of every lease, and so does a member that recovers the cluster. Neither event makes a live
 holder lose its keys.
+
+An etcd leader that resumes after a pause can revoke a renewed lease, which a TTL of 15 s or more avoids only
+for short pauses. Only a fencing token therefore excludes a second holder of a lock.
 """
 
 from __future__ import annotations

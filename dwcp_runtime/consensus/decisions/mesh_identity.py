@@ -3,6 +3,10 @@
 Any client can send an `X-Forwarded-Client-Cert` header, so the header counts only on a connection from the
 sidecar. The generated `charts_py.resources.mesh.client_identity` objects make the sidecar replace that header
 on every request. Without mutual TLS, the sidecar removes it.
+
+The regional API also has the entries for `novacron-api`. An entry without `namespace` names a certificate,
+and matches no ServiceAccount. A client from another trust domain, including an alias, or without mutual TLS
+can use only `/livez`, `/ready`, `/health` and `/status`.
 """
 
 from __future__ import annotations

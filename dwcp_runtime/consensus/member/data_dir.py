@@ -11,6 +11,9 @@ Every write is synced to disk before the call returns. The directory contains:
 - `snapshots/`: verified snapshots.
 - `set-aside/`: data that must not be reused automatically, with its `disk.json`. The newest data of each
   cluster is kept.
+
+Each snapshot `NAME.db` has its metadata in `NAME.json`. A recovery also considers `set-aside/` as a source.
+`recover.json` is the plan of a recovery in progress, and removing it cancels that recovery.
 """
 
 from __future__ import annotations

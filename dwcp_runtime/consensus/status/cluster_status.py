@@ -5,6 +5,10 @@ election, it keeps reporting a leader that has died.
 
 An etcd that was started without a quorum does not respond at all. The member list then comes from the local
 database, and the other agents report whether their members are running.
+
+In `/status`, `mark` is the cluster's permanent ID. If members of another cluster respond at the peer
+addresses, the `AddressesAreOwn` condition lists those addresses. `quorum.held` shows whether the member has a
+quorum, and `quorum.healthy` counts the voters that respond on their client port.
 """
 
 from __future__ import annotations

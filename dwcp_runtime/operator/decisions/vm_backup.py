@@ -3,6 +3,9 @@
 A VirtualMachineBackup exports all disks at one point in time and lists the blocks that changed since the
 previous backup. A VirtualMachineBackupTracker stores that previous checkpoint. This module is based on
 `staging/src/kubevirt.io/api/backup` and `pkg/storage/cbt` in KubeVirt 1.8 and 1.9.
+
+If KubeVirt does not start a backup, the operator falls back to volume snapshots and sets
+`status.backupRefused`.
 """
 
 from __future__ import annotations

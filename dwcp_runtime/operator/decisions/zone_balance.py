@@ -3,6 +3,9 @@
 The scheduler balances only the pods that exist, and a volume then ties each member to its zone. A scale-down
 keeps the lowest ordinals, which need not be balanced among themselves. The operator moves no member, because
 that means deleting a volume.
+
+With three or more zones, the quorum survives the loss of a zone if no zone has a majority of the members. In
+a cloud, the member counts of any two zones must also differ by at most one.
 """
 
 from __future__ import annotations

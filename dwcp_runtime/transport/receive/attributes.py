@@ -1,6 +1,9 @@
 """Apply the owner, mode, timestamp and extended attributes of an archive entry, as far as permitted.
 
 As in rsync, users and groups are mapped by name, or by numeric ID if the name does not exist on this host.
+
+If the destination refuses `chmod`, and more users could read a new file than requested, the receiver refuses
+the file.
 """
 
 from __future__ import annotations

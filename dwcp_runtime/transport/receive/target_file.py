@@ -8,6 +8,10 @@ A transfer uses its `TargetFile` in this order:
 
 Only regular files are replaced. A new file gets its permissions as with `scp`. A replacement keeps the owner
 and permissions of the old file, so that users of the disk image can still open it.
+
+With `--archive`, a symlink inside the directory is replaced, unless the sender sends a directory under
+exactly that name. A block device is overwritten only if the file fits and the device is not in use. A
+separate mount needs its own receiver.
 """
 
 from __future__ import annotations

@@ -14,6 +14,8 @@ These cases create a second entry:
   reports the other as failed.
 - A clone with a new name and the old UUID, or a VM that was renamed under plain QEMU. A failover starts
   neither until the user chooses with `--only`.
+
+A VM that is renamed on its libvirt host keeps its entry under the old name, and fails over under the new one.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 Texts and retention settings are clamped when a record is read, because they are no reason to lose a recovery
 point. The other limits apply on arrival only, so records that earlier releases stored still open.
+
+A VM's configuration can have 512 KiB, be nested at most 64 levels deep, and have no XML document type
+declaration. A record, with the compressed UEFI variables and TPM state, can have 16 MiB. `--keep` is reduced
+to 25,000 recovery points and 200,000 disk images per VM, and the interval to 366 days.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Generate the start script for a recovery point on any target hypervisor, and read a VM's hardware."""
+"""Generate the start script for a recovery point on any target hypervisor, and read a VM's hardware.
+
+A VM from libvirt or QEMU keeps its UUID on every target. The guest of a VM from Proxmox VE sees a new UUID on
+other hypervisors, and that of a VM from KubeVirt on all of them.
+"""
 
 from __future__ import annotations
 

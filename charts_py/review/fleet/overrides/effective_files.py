@@ -1,4 +1,7 @@
-"""Replace the files of overridden and held Applications with those of the commits that they run."""
+"""Replace the files of overridden and held Applications with those of the commits that they run.
+
+The diff assumes that a region had synced the branch when its override or its hold began.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The risk of a team serving a host and path that another Application in its cluster also serves."""
+"""The risk of a team serving a host and path that another Application in its cluster also serves.
+
+The rule ignores headers, methods and routes inside a mesh, and does not evaluate regular expressions.
+"""
 
 from __future__ import annotations
 
