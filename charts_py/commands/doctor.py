@@ -17,6 +17,7 @@ from charts_py.commands import doctor_hub, exit_codes
 from charts_py.commands.region_options import select_region
 from charts_py.contract import distributions, path_checks
 from charts_py.contract.program.user_error import MissingToolError, UserError
+from charts_py.contract.program.wording import align_columns
 from charts_py.contract.version_order import version_numbers
 from charts_py.doctor.cluster import check_cluster
 from charts_py.hub.files import read_hub_files
@@ -207,11 +208,11 @@ def _first_line(command: list[str]) -> str | None:
 
 def _format_table(rows: Sequence[tuple[str, str, str, str]]) -> str:
     """Format rows of status, name, detected value and advice. The advice is shown only for failed checks."""
-    width = max(len(name) for _, name, _, _ in rows)
-    return "\n".join(
-        f"{status:7} {name:{width}}  {value}" + ("" if status == "ok" else f"  -> {advice}")
+    cells = [
+        (status, name, value if status == "ok" else f"{value}  -> {advice}")
         for status, name, value, advice in rows
-    )
+    ]
+    return "\n".join(align_columns(cells))
 
 
 def _cluster_status(result: Prerequisite) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 
 from charts_py.commands import exit_codes
+from charts_py.contract.program.wording import align_columns
 from charts_py.contract.risks import RISK_DOCS
 from charts_py.synth.streams import print_json, print_output
 from charts_py.validation.checks.registry import RULE_DOCS
@@ -22,12 +23,9 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.json:
         print_json({**RULE_DOCS, **RISK_DOCS})
     else:
-        width = max(map(len, (*RULE_DOCS, *RISK_DOCS)))
         lines = ["Rules, with the default severity for your own objects (see `checks` in the fleet file):"]
-        lines += [
-            f"{rule:{width}}  {default_level(rule):7}  {doc}" for rule, doc in sorted(RULE_DOCS.items())
-        ]
+        lines += align_columns([(rule, default_level(rule), doc) for rule, doc in sorted(RULE_DOCS.items())])
         lines += ["", "Risks that novacron diff reports:"]
-        lines += [f"{rule:{width}}  {doc}" for rule, doc in RISK_DOCS.items()]
+        lines += align_columns(list(RISK_DOCS.items()))
         print_output("\n".join(lines))
     return exit_codes.OK
