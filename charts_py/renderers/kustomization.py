@@ -15,6 +15,7 @@ from typing import Any, Final
 from urllib.parse import parse_qs
 
 from charts_py.contract.accessors import mappings, sequence, text, texts
+from charts_py.contract.text_encoding import encoding_of
 from charts_py.inputs import kustomizations
 from charts_py.inputs.kustomizations import (
     FILE_NAMES,
@@ -23,6 +24,7 @@ from charts_py.inputs.kustomizations import (
     is_remote,
     read_regular_file,
 )
+from charts_py.inputs.yaml_loader import load_documents
 from charts_py.renderers import kustomize
 from charts_py.renderers.cache import Cache
 from charts_py.renderers.chart import without_external_schemas
@@ -46,6 +48,8 @@ _GIT_MARKER: Final = re.compile(
 _FILE_SUFFIX: Final = re.compile(r"\.(ya?ml|json)(\?|$)|/releases/.*download/")
 _DATA_FIELDS: Final = frozenset({"commonannotations", "metadata", "options", "valuesinline", "annotations"})
 """A URL in these fields is data, even if it equals the URL of a resource."""
+_FIELD_WITHOUT_MANIFESTS: Final = re.compile(r"(files|envs?|valuesfile)(\[\d+\])?$")
+"""Matches the fields that name the data of a generator, or a chart's values."""
 
 
 def references_of(source: Source) -> tuple[References, dict[str, bytes]]:
@@ -117,6 +121,9 @@ class Staging:
                 files[real] = content
                 size = check_size(size + len(content), "The kustomization")
 
+        for entry in references.entries:
+            if entry.path in references.files and not _FIELD_WITHOUT_MANIFESTS.search(entry.field):
+                _require_all_documents(entry.path, files.get(tree.resolve(entry.path), b""))
         if references.remotes or references.charts:
             _require_local_entries(tree, references)
         for directory, chart in references.charts:
@@ -194,6 +201,14 @@ class Staging:
         return {
             posixpath.join(directory, path): data for path, data in without_external_schemas(files).items()
         }
+
+
+def _require_all_documents(path: str, content: bytes) -> None:
+    """Kustomize looks for `---` in the undecoded bytes, and silently ignores the documents that it misses."""
+    if encoding_of(content) == "utf-16" and len(load_documents(content)) > 1:
+        raise NotRenderedError(
+            f"The file {path} is in UTF-16, so kustomize reads only its first document.", "Save it as UTF-8."
+        )
 
 
 def _require_local_entries(tree: Tree, references: References) -> None:

@@ -118,6 +118,29 @@ def test_a_file_past_the_size_limit_is_refused(open_repository, monkeypatch, tmp
     assert files.read("small") == b"y"
 
 
+@pytest.mark.parametrize("field", ["resources: [maps.yaml]", "patches: [{path: maps.yaml}]"])
+def test_a_utf_16_file_whose_documents_kustomize_would_drop_is_refused(
+    tools, open_repository, tmp_path, field
+):
+    write(tmp_path / "deploy", {"app/kustomization.yaml": field})
+    (tmp_path / "deploy/app/maps.yaml").write_text(f"{config_map('a')}\n---\n{config_map('b')}", "utf-16")
+    error = failure(open_repository({}), request())
+    assert str(error) == (
+        "The file app/maps.yaml is in UTF-16, so kustomize reads only its first document. Save it as UTF-8."
+    )
+
+
+def test_kustomize_reads_utf_16_with_one_document_or_as_data(tools, open_repository, tmp_path):
+    generator = (
+        "configMapGenerator: [{name: data, files: [maps.yaml], options: {disableNameSuffixHash: true}}]"
+    )
+    write(tmp_path / "deploy", {"app/kustomization.yaml": f"resources: [one.yaml]\n{generator}"})
+    (tmp_path / "deploy/app/one.yaml").write_text(config_map("one"), "utf-16")
+    (tmp_path / "deploy/app/maps.yaml").write_text(f"{config_map('a')}\n---\n{config_map('b')}", "utf-16")
+    objects = open_repository({}).render(request()).objects
+    assert {each.manifest["metadata"]["name"] for each in objects} == {"one", "data"}
+
+
 def test_a_missing_tool_is_reported_with_its_remedy(open_repository, monkeypatch, tmp_path):
     repository = open_repository(chart("app"))
     monkeypatch.setenv("PATH", str(tmp_path))
