@@ -66,6 +66,12 @@ def test_included_yaml_with_a_syntax_error_is_refused(tmp_path: Path):
         cdk8s.Include(extended_chart(), "thing", url=str(tmp_path / "a.yaml"))
 
 
+def test_included_file_in_utf_16_is_refused_with_the_cause(tmp_path: Path):
+    (tmp_path / "a.yaml").write_text(yaml.safe_dump(HEAD), "utf-16")
+    with pytest.raises(RuntimeError, match=r"a\.yaml contains NUL bytes, as UTF-16 does"):
+        cdk8s.Include(extended_chart(), "thing", url=str(tmp_path / "a.yaml"))
+
+
 def test_included_file_over_the_size_limit_is_refused(tmp_path: Path):
     with (tmp_path / "a.yaml").open("wb") as file:
         file.truncate(MAX_FILE_BYTES + 1)

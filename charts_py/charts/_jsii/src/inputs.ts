@@ -71,7 +71,12 @@ function readLimited(file: string): string {
   if (fs.statSync(file).size > MAX_FILE_MIB * 2 ** 20) {
     throw new Error(`${file} is larger than ${MAX_FILE_MIB} MiB. Split it into smaller files`);
   }
-  return fs.readFileSync(file, 'utf8');
+  const text = fs.readFileSync(file, 'utf8');
+  // The parser would take UTF-16 for one long string.
+  if (text.includes('\0')) {
+    throw new Error(`${file} contains NUL bytes, as UTF-16 does. Save it as UTF-8`);
+  }
+  return text;
 }
 
 function cached<T>(cache: Map<string, T> | undefined, key: string, compute: () => T): T {
