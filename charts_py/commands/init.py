@@ -18,6 +18,7 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import APP, EDITOR_SCHEMA
 from charts_py.contract.schema.patterns import REGION_NAME
 from charts_py.contract.schema.setting import matches
+from charts_py.contract.text_encoding import decode, encoding_of
 from charts_py.fleet.fleet_schema import fleet_schema_text
 from charts_py.fleet.raw_file import read_raw_fleet_file
 from charts_py.fleet.shared_file import environment_files
@@ -227,8 +228,10 @@ def _hint(path: Path, files: dict[str, str]) -> str:
     """Return what to do about an existing file that lacks something, or an empty string."""
     if path.name not in (".gitignore", ".gitattributes", ".prettierignore", REQUIREMENTS):
         return ""
-    # Git skips a byte-order mark in these files, but does not read UTF-16.
-    existing = path.read_text("utf-8-sig", errors="replace").splitlines()
+    content = path.read_bytes()
+    if path.name != REQUIREMENTS and encoding_of(content) == "utf-16":
+        return "; it has no effect in UTF-16, so save it as UTF-8, and run this command again"
+    existing = decode(content, "replace").splitlines()
     required = [line for line in files[path.name].splitlines() if not line.startswith("#")]
     missing = [line for line in required if line not in existing]
     return f"; add these lines to it: {', '.join(missing)}" if missing else ""

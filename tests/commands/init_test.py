@@ -81,6 +81,11 @@ def test_init_keeps_and_reports_existing_files(repository):
     assert json.loads(novacron_output(repository, "init", "--json"))["created"] == []
 
 
+def test_init_reports_a_gitignore_that_git_cannot_read(repository):
+    (repository.root / ".gitignore").write_text("/.venv/\n", encoding="utf-16")
+    assert "kept     .gitignore; it has no effect in UTF-16" in novacron_output(repository, "init")
+
+
 @pytest.mark.slow
 def test_init_from_a_local_clone_writes_that_path_and_says_what_to_replace_it_with(repository):
     assert "replace that path with the Git URL" in novacron_output(repository, "init")
