@@ -3,15 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from typing import Final
 
 from charts_py.contract.finding import Finding
 from charts_py.contract.region import Region
 from charts_py.contract.settings.images import IMAGES
-from charts_py.contract.supported_versions import is_unsupported, is_unsupported_tag, unsupported_message
+from charts_py.contract.supported_versions import (
+    OLDEST_VERSION,
+    is_unsupported,
+    is_unsupported_tag,
+    unsupported_message,
+)
 from charts_py.contract.version import VERSION
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.settings_rules import BrokenRule
 from charts_py.inputs.positions import KeyPath
+
+_IF_DEPLOYED: Final = (
+    f"If a region already runs it, first upgrade to {OLDEST_VERSION}, as the upgrade notes say."
+)
 
 
 def version_findings(region: Region) -> Iterator[BrokenRule]:
@@ -35,7 +45,7 @@ def version_problems(files: Iterable[FleetSource]) -> list[Finding]:
                 else:
                     place = path
                     advice = f"run `novacron release {VERSION} --environment {region.environment}`"
-                message = f"{unsupported_message(subject)}; {advice}"
+                message = f"{unsupported_message(subject)}; {advice}. {_IF_DEPLOYED}"
                 problems[region.environment, place] = file.problem(place, message)
     return list(problems.values())
 

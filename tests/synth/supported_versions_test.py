@@ -60,6 +60,7 @@ def test_synth_and_the_library_refuse_an_old_setting_at_its_line(fleet, top, reg
     output = refusal(fleet, "synth")
     assert place in output
     assert advice in output
+    assert "first upgrade to 3.7.0" in output
     assert not fleet.generated_files()
     with pytest.raises(FleetError, match=r"older than 3\.7\.0"):
         load_region("lab-1", fleet.root)
