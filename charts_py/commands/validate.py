@@ -18,7 +18,7 @@ lazy from charts_py.argocd_repository.validation import diagnostic_formats
 lazy from charts_py.argocd_repository.validation.validate import STYLE_RULES, validate_directory
 lazy from charts_py.fleet.warnings import newer_kubernetes_message
 lazy from charts_py.validation.checks.registry import RULE_DOCS
-lazy from charts_py.validation.checks.rule import suggest
+lazy from charts_py.validation.checks.rule import unknown_rule_message
 lazy from charts_py.validation.schemas import bundled
 
 HELP = "validate a directory's manifests, kustomizations and charts against their schemas and each other"
@@ -104,5 +104,4 @@ def _check_arguments(arguments: argparse.Namespace) -> None:
             raise UserError(f"{directory} is not a directory; name the directory that contains the files")
     for rule in arguments.ignore:
         if rule not in RULE_DOCS:
-            similar = suggest(rule, sorted(RULE_DOCS))
-            raise UserError(f"--ignore: {rule} is not a rule ID{similar}; novacron rules lists them")
+            raise UserError(f"--ignore: {unknown_rule_message(rule, RULE_DOCS)}")

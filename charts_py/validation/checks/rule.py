@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import ObjectId
+from charts_py.fleet.suggestions import closest_match
 
 if TYPE_CHECKING:
     from charts_py.contract.settings.checks import Checks
@@ -97,6 +98,15 @@ def violation(
         missing=str(missing),
         candidates=tuple(map(str, candidates)),
         rejected=tuple(rejected),
+    )
+
+
+def unknown_rule_message(rule: str, known: Iterable[str]) -> str:
+    """Only a misspelling gets a suggestion, because taking a similar ID would disable another rule."""
+    if intended := closest_match(rule, known):
+        return f"{rule} is not a rule ID; did you mean {intended}?"
+    return (
+        f"{rule} is not a rule ID. `novacron rules` lists them, and the upgrade notes list the removed ones."
     )
 
 

@@ -10,7 +10,7 @@ from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.checks import CHECKS, Checks
 from charts_py.validation.checks.registry import INVALID_SETTING, RULES_BY_ID
-from charts_py.validation.checks.rule import RuleSeverity, suggest
+from charts_py.validation.checks.rule import RuleSeverity, unknown_rule_message
 
 _ADVICE: Final = frozenset(rule.id for rule in RULES_BY_ID.values() if rule.severity is RuleSeverity.ADVICE)
 _CONFIGURABLE: Final = sorted(
@@ -54,9 +54,6 @@ def invalid_settings(cluster: str, checks: Checks) -> Iterator[Finding]:
                 "or add a waiver for it."
             )
         else:
-            message = (
-                f"{rule} is not a rule ID{suggest(rule, _CONFIGURABLE)}. Run `novacron rules` to list "
-                "the rules."
-            )
+            message = unknown_rule_message(rule, _CONFIGURABLE)
         item = ObjectId(group="", kind="Rule", namespace="", name=rule)
         yield Finding(INVALID_SETTING, message, cluster=cluster, object=item, field=CHECKS)

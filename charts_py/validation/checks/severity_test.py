@@ -68,6 +68,18 @@ def test_checks_of_a_chart_are_merged_over_those_of_the_region(chart: str, rule:
     assert finding.severity == severity
 
 
+@pytest.mark.parametrize(
+    ("rule", "advice"),
+    [
+        ("route-backend-mising", "did you mean route-backend-missing?"),
+        ("volume-not-backed-up", "the upgrade notes list the removed ones."),
+    ],
+)
+def test_unknown_rule_gets_a_suggestion_only_if_it_is_misspelled(rule: str, advice: str) -> None:
+    (finding,) = invalid_settings("lab/a", Checks(rules={rule: "ignore"}))
+    assert finding.message.endswith(advice)
+
+
 def test_unknown_rule_of_a_chart_is_an_error() -> None:
     checks = Checks(charts={"shop": ChartChecks(rules={"request-missing": "ignore"})})
     assert [finding.object.name for finding in invalid_settings("lab/a", checks)] == ["request-missing"]
