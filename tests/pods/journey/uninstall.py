@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from charts_py.contract import names
+from charts_py.resources.argocd import projects
 from tests.docs.guide_examples import example
 from tests.docs.tutorial import FIRST_PAGE
 from tests.harness import argo
@@ -42,7 +43,9 @@ def delete_regions(journey: Journey) -> None:
 
 def _delete_region(journey: Journey, region: str) -> None:
     journey.user.run(f"CLUSTER={region} REGION={ENVIRONMENT}/{region}\n{example('delete -R -f')}")
-    left = journey.clusters[region]("get", "namespaces,pods,crds", "-A", _OURS, "-o", "name")
+    # One of the clusters is also the hub, whose CRD stays until `clean_hub`.
+    selector = f"{_OURS},app.kubernetes.io/component!={projects.COMPONENT}"
+    left = journey.clusters[region]("get", "namespaces,pods,crds", "-A", selector, "-o", "name")
     check_equal(f"objects in {region}", "", left)
 
 
