@@ -33,7 +33,7 @@ def find_data(root: Path) -> str:
 def _is_empty_directory(path: Path) -> bool:
     try:
         return not path.is_symlink() and not any(path.iterdir())
-    except NotADirectoryError, PermissionError:
+    except (NotADirectoryError, PermissionError):
         return False
 
 
