@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Final
 
 from charts_py.contract import names
-from charts_py.resources.argocd import projects
 from tests.docs.guide_examples import example
 from tests.docs.tutorial import FIRST_PAGE
 from tests.harness import argo
@@ -21,6 +20,7 @@ from tests.pods.journey.journey import ENVIRONMENT, Journey
 from tests.pods.tutorial_lab import REGION
 
 _OURS: Final = f"--selector=app.kubernetes.io/part-of={names.PRODUCT}"
+_HUB_CRD: Final = "customresourcedefinition.apiextensions.k8s.io/rolloutrecords.novacron.io"
 _ADD_ON_NAMESPACES: Final = ("cert-manager", names.MONITORING_NAMESPACE, names.VELERO_NAMESPACE)
 
 
@@ -43,10 +43,9 @@ def delete_regions(journey: Journey) -> None:
 
 def _delete_region(journey: Journey, region: str) -> None:
     journey.user.run(f"CLUSTER={region} REGION={ENVIRONMENT}/{region}\n{example('delete -R -f')}")
-    # One of the clusters is also the hub, whose CRD stays until `clean_hub`.
-    selector = f"{_OURS},app.kubernetes.io/component!={projects.COMPONENT}"
-    left = journey.clusters[region]("get", "namespaces,pods,crds", "-A", selector, "-o", "name")
-    check_equal(f"objects in {region}", "", left)
+    left = journey.clusters[region]("get", "namespaces,pods,crds", "-A", _OURS, "-o", "name")
+    # The first region's cluster is also the hub, whose CRD stays until `clean_hub`.
+    check_equal(f"objects in {region}", [_HUB_CRD] if region == REGION else [], left.split())
 
 
 def compare_with_new_region(journey: Journey) -> None:
