@@ -230,7 +230,7 @@ def _hint(path: Path, files: dict[str, str]) -> str:
         return ""
     content = path.read_bytes()
     if path.name != REQUIREMENTS and encoding_of(content) == "utf-16":
-        return "; it has no effect in UTF-16, so save it as UTF-8, and run this command again"
+        return "; it has no effect in UTF-16. Save it as UTF-8, and run this command again"
     existing = decode(content, "replace").splitlines()
     required = [line for line in files[path.name].splitlines() if not line.startswith("#")]
     missing = [line for line in required if line not in existing]

@@ -20,7 +20,7 @@ from charts_py.fleet.settings_rules import BrokenRule
 from charts_py.inputs.positions import KeyPath
 
 _IF_DEPLOYED: Final = (
-    f"If a region already runs it, first upgrade to {OLDEST_VERSION}, as the upgrade notes say."
+    f"If a region runs the old version, first upgrade to {OLDEST_VERSION}; see the upgrade notes."
 )
 
 
