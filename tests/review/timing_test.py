@@ -174,6 +174,8 @@ def test_lifting_a_current_freeze_needs_acceptance(tmp_path, remaining, is_lifte
         ({"approval": True}, "production waits for an approval."),
         ({"freezes": [CURRENT]}, FROZEN),
     ],
+    # FROZEN contains a time, and every pytest worker must collect the same IDs.
+    ids=["after", "approval", "freezes"],
 )
 def test_first_gate_of_a_single_region_holds_its_own_commit(tmp_path, gate, statement):
     fleet = create(tmp_path)
