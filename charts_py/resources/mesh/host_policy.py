@@ -22,7 +22,7 @@ from charts_py.resources.mesh.ingress import gateway_labels
 from charts_py.resources.network.dns import api_hosts
 from charts_py.resources.patch import patched
 
-NAME: Final = "novacron-public-hosts"
+NAME: Final = names.PUBLIC_HOSTS_POLICY
 API_BINDING: Final = f"{NAME}-api"
 HOST_MESSAGE: Final = (
     "a host of this object belongs to NovaCron's API or to a call of expose; use another host, or share an "

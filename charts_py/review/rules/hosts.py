@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from charts_py.contract import names
 from charts_py.contract.accessors import sequence, string_set, text, value_at
 from charts_py.contract.exposure import is_platform_half
 from charts_py.contract.finding import Finding, Severity
@@ -23,6 +24,7 @@ from charts_py.validation.checks.route_backends import (
 )
 
 _DNS_ENDPOINT: Final = "DNSEndpoint.externaldns.k8s.io"
+_POLICY: Final = "ValidatingAdmissionPolicy.admissionregistration.k8s.io"
 _KINDS_WITH_HOSTS: Final = (
     INGRESS,
     ISTIO_GATEWAY,
@@ -32,6 +34,19 @@ _KINDS_WITH_HOSTS: Final = (
     _DNS_ENDPOINT,
 )
 _DNS_OWNER: Final = ("spec", "source", "helm", "valuesObject", "txtOwnerId")
+
+
+@on_apply
+def served_hosts_reserved(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
+    """Synth rejects the fleet's own violations, but cannot see the objects that teams create elsewhere."""
+    is_added = review.old is None and review.is_a(_POLICY) and review.object.name == names.PUBLIC_HOSTS_POLICY
+    if is_added and any(cluster.previous(ISTIO_GATEWAY)):
+        yield Finding(
+            RiskRule.ACCESS_REVOKED,
+            "teams can no longer create or change a Gateway or VirtualService that names a host of the API "
+            "or of expose, or that takes port 80 or 443 from the ingress gateway",
+            "check their objects outside this fleet; see docs/guides/istio.md#give-a-service-a-public-host",
+        )
 
 
 @on_apply

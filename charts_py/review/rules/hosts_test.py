@@ -2,6 +2,7 @@
 
 import pytest
 
+from charts_py.contract import names
 from tests.fakes.reviewed_change import manifest, ratings
 
 
@@ -42,3 +43,11 @@ def test_tailscale_ingress_is_a_danger_only_with_funnel():
     assert ratings([], [private]) == {"warning service-exposed"}
     assert ratings([], [public]) == {"danger service-exposed"}
     assert ratings([private], [public]) == {"danger service-open-to-all"}
+
+
+def test_host_policy_revokes_access_only_where_a_gateway_was_in_use():
+    gateway = manifest("Gateway.networking.istio.io", "api", {})
+    kind = "ValidatingAdmissionPolicy.admissionregistration.k8s.io"
+    policy = manifest(kind, names.PUBLIC_HOSTS_POLICY, {}, namespace="")
+    assert "warning access-revoked" in ratings([gateway], [gateway, policy])
+    assert "warning access-revoked" not in ratings([], [gateway, policy])
