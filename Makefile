@@ -218,12 +218,20 @@ e2e-production: $(ENV) ## Test what clients see while a region behind Istio chan
 RELEASE ?= 6623c6fd4
 RELEASE_DIR := .novacron/releases/$(RELEASE)
 
-.PHONY: e2e-upgrade
-e2e-upgrade: $(ENV) ## Upgrade a running region from an earlier release, as root (RELEASE=commit)
+.PHONY: release-images
+release-images:
 	[ -d $(RELEASE_DIR) ] || git clone --quiet --no-checkout . $(RELEASE_DIR)
 	git -C $(RELEASE_DIR) checkout --quiet $(RELEASE)
 	$(MAKE) -C $(RELEASE_DIR) images
+
+.PHONY: e2e-upgrade
+e2e-upgrade: $(ENV) release-images ## Upgrade a running region from an earlier release, as root (RELEASE=commit)
 	$(MAKE) e2e-pods E2E_OPTIONS='--upgrade-from $(RELEASE_DIR) $(E2E_OPTIONS)'
+
+.PHONY: e2e-production-upgrade
+e2e-production-upgrade: $(ENV) release-images ## The same with a team, PostgreSQL, Redis, the mesh and backups
+	$(SUITES) --build-tools production-upgrade
+	$(MAKE) e2e-production E2E_OPTIONS='--upgrade-from $(RELEASE_DIR) $(E2E_OPTIONS)'
 
 .PHONY: lab
 lab: $(ENV) ## Run a local region until Ctrl-C, as root

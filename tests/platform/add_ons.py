@@ -38,18 +38,21 @@ _CERT_MANAGER: Final = "cert-manager"
 def install(kubectl: Kubectl, crds: list[Object]) -> None:
     """Install the add-ons, whose images must be on the nodes, and wait until their pods are Ready."""
     apply_crds(kubectl, [*map(_with_enabled_schedules, crds), *external_secrets.crds()])
-    namespaces = (names.POSTGRESQL_OPERATOR_NAMESPACE, names.VELERO_NAMESPACE)
-    kubectl.apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": n}} for n in namespaces])
-    kubectl.apply(_cloudnative_pg())
+    kubectl.apply([_namespace(names.VELERO_NAMESPACE)])
     install_cert_manager(kubectl)
-    apply_when_admitted(kubectl, _barman_cloud())
+    install_cloudnative_pg(kubectl)
     wait_for_pods(kubectl)
 
 
 def install_cert_manager(kubectl: Kubectl) -> None:
-    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": _CERT_MANAGER}}
-    kubectl.apply([namespace, *cert_manager_objects()])
+    kubectl.apply([_namespace(_CERT_MANAGER), *cert_manager_objects()])
     _inject_webhook_ca(kubectl)
+
+
+def install_cloudnative_pg(kubectl: Kubectl) -> None:
+    """Install the operator and its Barman Cloud plugin, which needs cert-manager."""
+    kubectl.apply([_namespace(names.POSTGRESQL_OPERATOR_NAMESPACE), *_cloudnative_pg()])
+    apply_when_admitted(kubectl, _barman_cloud())
 
 
 def apply_when_admitted(kubectl: Kubectl, objects: list[Object]) -> None:
@@ -84,6 +87,10 @@ def cert_manager_objects() -> list[Object]:
         image = images.CERT_MANAGER_WEBHOOK if is_webhook else images.CERT_MANAGER_CONTROLLER
         deployment["spec"]["template"]["spec"]["containers"][0]["image"] = image
     return objects
+
+
+def _namespace(name: str) -> Object:
+    return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
 
 
 def _with_enabled_schedules(crd: Object) -> Object:

@@ -183,14 +183,14 @@ class Writes:
 
 
 @contextmanager
-def writing(client: Client) -> Iterator[Writes]:
-    """Commit a few rows per second through the pooler during the block."""
+def writing(client: Client, script: str = _WRITE_LOOP) -> Iterator[Writes]:
+    """Commit a few rows per second during the block. `script` answers each ID with `ok` or `failed`."""
     writes = Writes()
     command = [BINARIES / "kubectl", "exec", "-i", client.pod, "-n", TEAM_NAMESPACE, "--"]
 
     def write(stop: threading.Event) -> None:
         with subprocess.Popen(
-            [*command, "sh", "-c", _WRITE_LOOP],
+            [*command, "sh", "-c", script],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             env={**os.environ, **client.kubectl.environment},

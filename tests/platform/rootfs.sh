@@ -1,5 +1,5 @@
 #!/bin/bash
-# Unpack the file systems of the test images into the directory $1: PgBouncer and Alertmanager from Debian,
+# Unpack the file systems of the test images into the directory $1: PgBouncer, Redis and Alertmanager from Debian,
 # PostgreSQL from conda-forge, and Barman from PyPI. The file $2 has the apt sources. It needs root, for chroot.
 set -euo pipefail
 out=$1 apt=$1/apt packages=usr/lib/python3/dist-packages
@@ -10,7 +10,7 @@ options=(-qq -o Dir::State="$apt" -o Dir::State::status="$apt/status" -o Dir::Ca
   -o Dir::Etc::SourceList="$2" -o Dir::Etc::SourceParts="$apt/empty" -o APT::Install-Recommends=false)
 apt-get "${options[@]}" update
 apt-get "${options[@]}" install -y --download-only bash dash coreutils grep sed findutils libc-bin python3 libpq5 \
-  libstdc++6 pgbouncer
+  libstdc++6 pgbouncer redis-server
 for link in bin sbin lib lib64; do ln -sfn usr/$link "$out/debian/$link"; done
 for deb in "$apt"/archives/*.deb; do
   case $(basename "$deb") in perl* | libperl* | systemd_*) continue ;; esac

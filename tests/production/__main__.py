@@ -5,10 +5,10 @@ from __future__ import annotations
 import argparse
 import os
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
 from functools import partial
+from pathlib import Path
 from typing import Final
 
 from tests.harness.crds import CrdSet, load_third_party_crds
@@ -31,16 +31,12 @@ from tests.production import (
     team_service,
     zone_clients,
 )
+from tests.production.deployment import Stage
 from tests.production.events import EVENTS, run_events
 from tests.production.maintenance import revoke_last_token
 from tests.production.redis_users import check_last_user_is_revoked
-
-
-@dataclass(frozen=True)
-class Stage:
-    result: str
-    run: Callable[[Platform], None]
-
+from tests.production.upgrade import previous_release
+from tests.production.upgrade.scenario import run_upgrade
 
 SETUP: Final = [
     Stage("the fleet is synthesized and pushed", deployment.write_fleet),
@@ -71,8 +67,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
         prerequisites.check()
         downloads.check()
         find_archives()
-        toolchain = find_toolchain("pods", "production")
-        crds = load_third_party_crds({"argoproj.io", *add_ons.CRD_GROUPS}, mirror=None, go=toolchain.go)
+        tools, crd_groups = ["pods", "production"], {"argoproj.io", *add_ons.CRD_GROUPS}
+        if options.upgrade_from:
+            previous_release.check(options.upgrade_from)
+            tools += previous_release.TOOLS
+            crd_groups |= previous_release.CRD_GROUPS
+        toolchain = find_toolchain(*tools)
+        crds = load_third_party_crds(crd_groups, mirror=None, go=toolchain.go)
         if options.attach:
             return run_suite(partial(_run_attached, options, crds), {}, keep=options.keep)
 
@@ -94,7 +95,14 @@ def _parser() -> argparse.ArgumentParser:
         description="Change a production region behind Istio while clients use it.",
         epilog="example: python -m tests.production --only bad-canary",
     )
-    parser.add_argument(
+    selection = parser.add_mutually_exclusive_group()
+    selection.add_argument(
+        "--upgrade-from",
+        type=lambda text: Path(text).resolve(),
+        metavar="DIRECTORY",
+        help="test only the upgrade from this checkout of an earlier release, in which `make images` has run",
+    )
+    selection.add_argument(
         "--only",
         action="append",
         choices=[*EVENTS, team_service.NAME],
@@ -112,12 +120,16 @@ def _run(
     for module in (cluster, add_ons, deployment, releases, team_service, zone_clients):
         report.simulated.update(module.SIMULATED)
     report.simulated.update(fleet.differences())
+    setup = SETUP
+    if options.upgrade_from:
+        report.simulated.update(previous_release.SIMULATED)
+        setup = previous_release.setup(options.upgrade_from)
     start = partial(cluster.start, supervisor, name, crds)
     platform = report.step_with_result("a cluster with three zones, Vault and Argo CD are up", start)
     if platform is None:
         return
     held_cluster.publish(platform)
-    deployed = all(report.step(stage.result, partial(stage.run, platform)) for stage in SETUP)
+    deployed = all(report.step(stage.result, partial(stage.run, platform)) for stage in setup)
     if options.hold:
         held_cluster.wait_until_interrupted()
     if deployed:
@@ -129,6 +141,9 @@ def _run_attached(options: argparse.Namespace, crds: CrdSet, supervisor: Supervi
 
 
 def _run_scenarios(options: argparse.Namespace, platform: Platform, report: Report) -> None:
+    if options.upgrade_from:
+        run_upgrade(platform, report)
+        return
     if options.only:
         if events := [name for name in options.only if name in EVENTS]:
             run_events(platform, report, events)

@@ -24,7 +24,7 @@ from tests.platform.monitoring_failures import Webhook
 from tests.platform.monitoring_scenario import WATCHDOG, create_receivers_secret
 from tests.platform.platform import TIMEOUT_SECONDS, Platform
 from tests.pods.network import BRIDGE_ADDRESS
-from tests.production.fleet import WEBHOOK_PORT
+from tests.production.fleet import CLIENT_NODE, WEBHOOK_PORT
 
 CRD_GROUPS: Final = frozenset({"cert-manager.io", "monitoring.coreos.com", "externaldns.k8s.io"})
 
@@ -107,6 +107,8 @@ def install_argo_rollouts(platform: Platform) -> None:
 
 def install_monitoring(platform: Platform) -> None:
     kubectl = platform.kubectl
+    # The two Prometheus pods then run on the other nodes, so that one is lost with the replica store.
+    _remove_default_volumes(CLIENT_NODE, kubectl)
     platform.load_images(monitoring_stack.write_images(platform.supervisor.directory))
     stack = monitoring_stack.Stack(
         monitoring_stack.find_application(platform.fleet.root, ENVIRONMENT, REGION)
@@ -119,6 +121,13 @@ def install_monitoring(platform: Platform) -> None:
 
 def wait_for_rollout(kubectl: Kubectl, deployment: str, namespace: str) -> None:
     kubectl("rollout", "status", "deployment", deployment, "-n", namespace, seconds=TIMEOUT_SECONDS)
+
+
+def _remove_default_volumes(node: str, kubectl: Kubectl) -> None:
+    for volume in kubectl.items("persistentvolumes"):
+        name = volume["metadata"]["name"]
+        if name.startswith(f"{node}-") and volume["spec"]["storageClassName"] != names.CONSENSUS:
+            kubectl("delete", "persistentvolume", name)
 
 
 def _load_program(platform: Platform, tool: str, *, image: str) -> None:

@@ -113,7 +113,7 @@ class ApiClients:
 
     def download_slowly(self, stop: threading.Event) -> None:
         while not stop.wait(1):
-            self.record(DOWNLOAD_ROUTE, self._download)
+            self.record(DOWNLOAD_ROUTE, self.download_image)
 
     def record(self, route: str, attempt: Callable[[], object]) -> bool:
         """Record the outcome of a request, and return whether it succeeded."""
@@ -133,7 +133,7 @@ class ApiClients:
     def _connection(self) -> GatewayConnection:
         return GatewayConnection(self._context, self.gateway)
 
-    def _download(self) -> None:
+    def download_image(self) -> None:
         content = bytearray()
         with closing(self._connection()) as connection:
             response = self._send(connection, DOWNLOAD_ROUTE)

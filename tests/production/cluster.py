@@ -20,7 +20,7 @@ from tests.pods import cgroups, local_cluster, network
 from tests.pods.images import find_archives
 from tests.pods.node import CNI_CONFIG, Node
 from tests.production import vault
-from tests.production.fleet import CLIENT_NODE, STORE_NODE
+from tests.production.fleet import STORE_NODE
 
 SIMULATED: Final = {
     **{name: text for name, text in local_cluster.SIMULATED.items() if name != "metrics.k8s.io"},
@@ -39,8 +39,6 @@ def start(supervisor: Supervisor, run_name: str, crds: CrdSet) -> Platform:
     network.route_services(nodes[0].number)
     network.use_cluster_dns(directory / "resolv.conf")
     add_zones_and_volumes(plane.kubectl, nodes, directory / "volumes")
-    # The two Prometheus pods then run on the other nodes, so that one is lost with the replica store.
-    _remove_default_volumes(CLIENT_NODE, plane)
     plane.kubectl("label", "nodes", "--all", f"topology.kubernetes.io/region={REGION}")
     for node in nodes:
         _chain_istio_plugin(directory / node.name, plane)
@@ -91,8 +89,3 @@ def _add_cloud_volumes(directory: Path, node: Node, plane: ControlPlane) -> None
         store["spec"]["claimRef"] = {"name": f"data-{names.DWCP_STORE}-0", "namespace": names.NAMESPACE}
         volumes.append(store)
     plane.kubectl.apply(volumes)
-
-
-def _remove_default_volumes(node: str, plane: ControlPlane) -> None:
-    volumes = [each["metadata"]["name"] for each in plane.kubectl.items("persistentvolumes")]
-    plane.kubectl("delete", "persistentvolumes", *(name for name in volumes if name.startswith(f"{node}-")))

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from dataclasses import asdict
+from collections.abc import Callable
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Final
 
@@ -23,6 +24,12 @@ from tests.production.pods import pods_of
 SIMULATED: Final = {"Service of type LoadBalancer": "gets an address, as from a cloud controller"}
 
 
+@dataclass(frozen=True)
+class Stage:
+    result: str
+    run: Callable[[Platform], None]
+
+
 def write_fleet(platform: Platform) -> None:
     fleet.write(platform.fleet)
     platform.merge("Describe the production fleet")
@@ -31,6 +38,10 @@ def write_fleet(platform: Platform) -> None:
 def deploy(platform: Platform) -> None:
     use_only_token(platform, issue_token("client", Role.ADMIN))
     connect(platform)
+    wait_until_deployed(platform)
+
+
+def wait_until_deployed(platform: Platform) -> None:
     wait_for("the replica store exists", lambda: bool(pods_of(platform, names.DWCP_STORE)))
     simulate_load_balancer(platform.kubectl)
     platform.wait_until_synced(platform.fleet.head())

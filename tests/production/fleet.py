@@ -15,7 +15,7 @@ from tests.platform import guides
 from tests.platform.fleet import ENVIRONMENT, REGION, TEAM_NAMESPACE, Fleet
 from tests.pods.network import BRIDGE_ADDRESS
 from tests.pods.node import PAUSE
-from tests.repository import git, standalone_fleet_file
+from tests.repository import ROOT, git, standalone_fleet_file
 
 SECOND_REGION: Final = "eu-west-1"
 API_HOST: Final = "api.us-east-1.novacron.example"
@@ -61,11 +61,12 @@ def build(region):
 """A team's pod with a sidecar. The key-value clients run in its network namespace."""
 
 
-def write(fleet: Fleet) -> None:
+def write(fleet: Fleet, source: Path = ROOT) -> None:
+    """Write the app, and the fleet file that is derived from the example in the checkout `source`."""
     repository_url = git(fleet.root, "remote", "get-url", "origin").strip()
     (fleet.root / "fleet" / "app").mkdir(parents=True, exist_ok=True)
     write_app(fleet)
-    fleet.file.write_text(yaml.safe_dump(_settings(repository_url), sort_keys=False))
+    fleet.file.write_text(yaml.safe_dump(_settings(repository_url, source), sort_keys=False))
 
 
 def write_app(fleet: Fleet, statements: str = "") -> None:
@@ -74,8 +75,8 @@ def write_app(fleet: Fleet, statements: str = "") -> None:
     (fleet.root / "fleet" / "app" / "main.py").write_text(_APP.replace("    return app\n", ending))
 
 
-def _settings(repository_url: str) -> dict[str, Any]:
-    settings = yaml.safe_load(standalone_fleet_file(ENVIRONMENT))
+def _settings(repository_url: str, source: Path) -> dict[str, Any]:
+    settings = yaml.safe_load(standalone_fleet_file(ENVIRONMENT, source))
     (original,) = (region for region in settings["regions"] if region["name"] == REGION)
     region = deep_merge(settings.pop("defaults"), original)
     receivers = guides.settings("monitoring", "pagerduty_configs")["defaults"]

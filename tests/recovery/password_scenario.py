@@ -3,29 +3,22 @@
 import shlex
 import shutil
 from pathlib import Path
-from urllib.parse import urlsplit
-
-import yaml
 
 from charts_py.contract import names
 from charts_py.resources.backup import password
-from tests.docs.doc_examples import examples
 from tests.harness.report import check_contains, check_equal
 from tests.harness.toolchain import MissingToolError
 from tests.harness.wait import wait_until
-from tests.platform import guides
+from tests.platform import password_guide as guide
 from tests.recovery import claims, data, velero
 from tests.recovery.lab import REGION, Lab
 from tests.recovery.procedures import RUN, back_up_and_change, guide_command, replace_cluster
 
-_GUIDE = "backup-password"
 _PREFIX = f"production/{REGION}"
 _BUCKETS = (velero.BUCKET, velero.CROSS_REGION_BUCKET)
 _BINDING = f"ValidatingAdmissionPolicyBinding/{names.BACKUP_PASSWORD_POLICY}"
 _KEY_FILES = ("kopia.repository", "kopia.blobcfg")
 """The files of a repository that a password change rewrites. The first has the encrypted master key."""
-
-_GENERATE, _STOP, _VARIABLES, _COPY, _DELETE, _SWITCH = examples(names.BACKUP_PASSWORD_GUIDE, "")
 
 
 def check_prerequisites() -> None:
@@ -35,13 +28,9 @@ def check_prerequisites() -> None:
 
 def _in_bucket(lab: Lab, bucket: str, script: str, *, code: int = 0) -> str:
     """Run a script with the guide's variables, and with the credentials and the address of the S3 server."""
-    endpoint = lab.region["backup"]["bucket"]["endpoint"]
-    variables = _VARIABLES.replace("example-us", bucket)
-    storage = f'STORAGE="$STORAGE --endpoint {urlsplit(endpoint).netloc} --disable-tls"'
-    remote = {"TYPE": "s3", "PROVIDER": "Other", "ENDPOINT": endpoint, "ENV_AUTH": "true"}
-    environment = {f"RCLONE_CONFIG_S3_{key}": value for key, value in remote.items()}
-    environment |= {**velero.KEY_VARIABLES, "AWS_CA_BUNDLE": "", "TMPDIR": str(lab.directory)}
-    return lab.shell(f"{variables}{storage}\n{script}", code=code, answer="", **environment)
+    variables = guide.name_bucket(bucket, lab.region["backup"]["bucket"]["endpoint"])
+    environment = {**velero.KEY_VARIABLES, "TMPDIR": str(lab.directory)}
+    return lab.shell(f"{variables}\n{script}", code=code, answer="", **environment)
 
 
 def _open_with_public_password(lab: Lab, bucket: str, prefix: str, *, code: int) -> str:
@@ -96,22 +85,16 @@ def _refuse_backups(lab: Lab) -> None:
 
 
 def _follow_guide(lab: Lab) -> None:
-    lab.shell(_GENERATE)
-    lab.shell(_STOP, CLUSTER=REGION)
+    lab.shell(guide.GENERATE)
+    lab.shell(guide.STOP, CLUSTER=REGION)
     # The guide says that this step can be repeated.
-    _in_bucket(lab, velero.BUCKET, _COPY)
+    _in_bucket(lab, velero.BUCKET, guide.COPY)
     for bucket in _BUCKETS:
-        _in_bucket(lab, bucket, _COPY)
-        _in_bucket(lab, bucket, _DELETE)
-    lab.shell(_SWITCH, CLUSTER=REGION)
+        _in_bucket(lab, bucket, guide.COPY)
+        _in_bucket(lab, bucket, guide.DELETE)
+    lab.shell(guide.SWITCH, CLUSTER=REGION)
 
-    own = lab.site.kubectl.get("backupstoragelocation", names.BACKUP_LOCATION, "-n", names.VELERO_NAMESPACE)
-    directory = lab.git.work / "fleet/manifests" / _PREFIX
-    directory.mkdir()
-    for bucket in _BUCKETS:
-        location = yaml.safe_load(guides.snippet(_GUIDE, "yaml", "ReadOnly").replace("example-us", bucket))
-        location["spec"] |= {key: own["spec"][key] for key in ("provider", "config")}
-        (directory / f"{bucket}.yaml").write_text(yaml.safe_dump(location))
+    guide.add_old_locations(lab.site.kubectl, lab.git.work / "fleet/manifests" / _PREFIX, _BUCKETS)
     lab.merge()
     data.wait_until_running(lab)
     back_up_and_change(lab, "after")
@@ -136,7 +119,7 @@ def _check_public_password(lab: Lab) -> None:
 
 
 def _repeat_steps(lab: Lab) -> None:
-    for script in (_COPY, _DELETE):
+    for script in (guide.COPY, guide.DELETE):
         _in_bucket(lab, velero.BUCKET, script, code=1)
     _check_restore(lab, "before")
     _check_restore(lab, "after")

@@ -507,6 +507,16 @@ STANDALONE = [
         uses_images=True,
         needs_root=True,
     ),
+    Suite(
+        name="production-upgrade",
+        command="make e2e-production-upgrade",
+        seconds=2400,
+        covers=[*RESTORE, *CONSENSUS, "charts_py/resources", "docs/guides/upgrade-notes.md"],
+        tests=["tests/production"],
+        tools=["pods", "production", "platform", "kopia"],
+        uses_images=True,
+        needs_root=True,
+    ),
 ]
 
 

@@ -5,9 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
-import shlex
 import shutil
-import sys
 import threading
 from contextlib import ExitStack, suppress
 from functools import partial
@@ -21,13 +19,13 @@ from tests.harness.background import background
 from tests.harness.control_plane import ControlPlane, start_control_plane, start_etcd, write_kubeconfig
 from tests.harness.crds import CrdSet
 from tests.harness.fake_metrics_api import FakeMetricsApi
-from tests.harness.kubectl import CommandError, Kubectl, run
+from tests.harness.kubectl import CommandError, Kubectl
 from tests.harness.processes import Supervisor
-from tests.harness.toolchain import BINARIES
 from tests.platform import add_ons, cluster, deployment, external_secrets
 from tests.platform.disaster import velero
 from tests.platform.fleet import ENVIRONMENT, REGION, Fleet
-from tests.platform.platform import TIMEOUT_SECONDS, Platform, pod_problems, wait_for
+from tests.platform.platform import Platform, pod_problems, wait_for
+from tests.platform.terminal import Terminal
 from tests.pods import local_cluster, network
 from tests.pods.fleet import GATEWAY
 from tests.pods.node import power_off
@@ -60,12 +58,6 @@ class Lab:
         self.argo = cluster.start_polling_argo(supervisor, hub.kubectl, crds)
         self.fleet = _create_fleet(directory / "fleet")
         self._kubeconfigs = {hub.name: str(hub.kubeconfig)}
-        self._environment = {
-            "PATH": os.pathsep.join([str(Path(sys.executable).parent), str(BINARIES), os.environ["PATH"]]),
-            "HOME": str(directory),
-            "CLUSTER": REGION,
-            "ARGOCD_OPTS": f"--server {self.argo.server} --plaintext",
-        }
 
     @property
     def kubectl(self) -> Kubectl:
@@ -73,15 +65,11 @@ class Lab:
 
     def shell(self, script: str, typed: str = "") -> str:
         """Run commands in the fleet repository. Return their output, which also goes to `terminal.log`."""
-        log = shlex.quote(str(self.supervisor.directory / "logs" / "terminal.log"))
-        kubeconfigs = os.pathsep.join(reversed(self._kubeconfigs.values()))
-        return run(
-            ["bash", "-euo", "pipefail", "-c", f"(\n{script}\n) 2>&1 | tee -a {log}"],
-            stdin=typed,
-            environment={**self._environment, "KUBECONFIG": kubeconfigs},
-            cwd=self.fleet.root,
-            seconds=TIMEOUT_SECONDS,
-        )
+        variables = {
+            "KUBECONFIG": os.pathsep.join(reversed(self._kubeconfigs.values())),
+            "ARGOCD_OPTS": f"--server {self.argo.server} --plaintext",
+        }
+        return Terminal(fleet=self.fleet, home=self.supervisor.directory, variables=variables)(script, typed)
 
     def create_cluster(self, context: str = REGION) -> None:
         """Start an empty cluster with two nodes, and install the add-ons, the issuer and Velero.
@@ -121,6 +109,7 @@ class Lab:
         )
         self._cluster.enter_context(background(partial(_simulate_controllers, plane)))
         deployment.install_add_ons(self.platform, plane.kubectl, CRD_GROUPS)
+        velero.set_password(plane.kubectl, supervisor.directory)
         velero.install(plane.kubectl, supervisor.directory)
 
     def destroy_cluster(self) -> None:

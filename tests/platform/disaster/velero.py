@@ -41,20 +41,25 @@ def write_images(directory: Path) -> list[Path]:
     ]
 
 
+def set_password(kubectl: Kubectl, directory: Path) -> None:
+    """Call this function before `install`. Otherwise, Velero stores its public password."""
+    (directory / "backup-password").write_text("the same in all clusters\n")
+    kubectl.shell(f"cd {shlex.quote(str(directory))}\n{example('velero-repo-credentials')}")
+
+
 def install(kubectl: Kubectl, directory: Path) -> None:
     credentials = f"[default]\naws_access_key_id={S3_ACCESS_KEY}\naws_secret_access_key={S3_SECRET_KEY}\n"
     (directory / "credentials").write_text(credentials)
-    (directory / "backup-password").write_text("the same in all clusters\n")
-    set_password, command = example("velero-repo-credentials"), example("velero install").strip()
-    kubectl.shell(f"cd {shlex.quote(str(directory))}\n{set_password}\n{command} --image {IMAGE}")
+    command = example("velero install").strip()
+    kubectl.shell(f"cd {shlex.quote(str(directory))}\n{command} --image {IMAGE}")
 
 
-def back_up(kubectl: Kubectl, name: str) -> None:
-    """Run the hourly backup now."""
+def back_up(kubectl: Kubectl, name: str, schedule: str = names.HOURLY_BACKUP) -> None:
+    """Run a scheduled backup now."""
     in_namespace = ("-n", names.VELERO_NAMESPACE)
     available = "--for=jsonpath={.status.phase}=Available"
     kubectl("wait", "backupstoragelocations", "--all", *in_namespace, available, "--timeout=3m")
-    create = f"velero backup create {name} --from-schedule {names.HOURLY_BACKUP} --wait"
+    create = f"velero backup create {name} --from-schedule {schedule} --wait"
     kubectl.shell(create, seconds=TIMEOUT_SECONDS)
     if kubectl.get("backups.velero.io", name, *in_namespace)["status"]["phase"] != "Completed":
         raise CheckError(kubectl.shell(f"velero backup describe {name}"))
