@@ -55,6 +55,7 @@ def with_pinned_namespaces(
     excluded: set[str] = set()
 
     older: list[Manifest] = []
+    unknown = list(held)
     for layer in pinned:
         if layer.override and layer.pinned and layer.pinned.objects:
             older += _read(read_commit(root.absolute(), layer.override), list(layer.pinned.objects.values()))
@@ -62,11 +63,14 @@ def with_pinned_namespaces(
         # A shallow clone lacks the commit. The run that added the override has recorded what it needs.
         namespaces |= previous
         excluded |= exclusions.refused(recorded)
+        unknown.append(layer)
 
     # The current objects can exclude a volume or a namespace that the pinned ones use.
     both = [*built.manifests, *older]
     namespaces |= team_namespaces.with_volumes(region, both)
-    namespaces -= team_namespaces.excluded_by_label(both)
+    omitted = team_namespaces.excluded_by_label(both)
+    if previous:
+        omitted |= _needed_only_by(unknown, region, both) - previous
 
     replaced = {identity for layer in pinned for identity in layer.objects}
     running = [each for each in built.manifests if identify(each) not in replaced]
@@ -77,10 +81,18 @@ def with_pinned_namespaces(
         if exclusions.is_policy(manifest):
             adapted = exclusions.refusing(excluded, manifest)
         else:
-            adapted = team_namespaces.including(namespaces, manifest)
+            adapted = team_namespaces.without(omitted, team_namespaces.including(namespaces, manifest))
         header = files[path].partition(b"\n")[0].decode().removeprefix("# ")
         files[path], objects[path] = to_yaml(adapted, header), (adapted,)
     return replace(built, files=files, objects=objects)
+
+
+def _needed_only_by(layers: Sequence[RegionLayer], region: Region, manifests: Sequence[Manifest]) -> set[str]:
+    """At the unknown commit of these layers, such a namespace can be missing or have the exclusion label."""
+    own = {identity for layer in layers for identity in layer.objects}
+    others = [each for each in manifests if identify(each) not in own]
+    needed = team_namespaces.with_volumes(region, others) | set(region.backup.namespaces or ())
+    return {each.name for each in own if each.kind == "Namespace"} - needed
 
 
 def _held_layers(region: Region, argocd: ArgoCd, layers: Sequence[RegionLayer]) -> Iterator[RegionLayer]:

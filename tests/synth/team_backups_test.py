@@ -218,6 +218,41 @@ def test_exclusions_follow_the_pinned_commit_even_in_a_shallow_clone(fleet):
     assert refused(clone) == {"^shop/data$"}
 
 
+@pytest.mark.slow
+def test_namespace_that_the_pinned_commit_excludes_stays_unlisted_even_in_a_shallow_clone(fleet):
+    fleet.set_directory("shop", labeled(namespace("shop")), claim("shop"))
+    override(fleet, "app/shop", one=fleet.commit())
+    fleet.set_directory("shop", namespace("shop"), claim("shop"))
+    fleet.commit()
+    assert scheduled(fleet) == set()
+
+    git(fleet.root, "clone", "--quiet", "--depth=1", fleet.root.as_uri(), "../clone")
+    clone = TeamFleet(root=fleet.root.parent / "clone")
+    assert novacron(clone, "synth").returncode == 0
+    assert scheduled(clone) == set()
+
+    override(fleet, "app/shop")
+    fleet.commit()
+    assert scheduled(fleet) == {"shop"}
+
+
+@pytest.mark.slow
+def test_excluding_a_namespace_that_an_overridden_core_lists_is_a_danger(fleet):
+    def diff_after_excluding():
+        fleet.set_directory("shop", labeled(namespace("shop")), claim("shop"))
+        assert novacron(fleet, "synth").returncode == 0
+        return novacron(fleet, "diff").stdout
+
+    fleet.set_directory("shop", namespace("shop"), claim("shop"))
+    listing = fleet.commit()
+    assert "Velero rejects every backup" not in diff_after_excluding()
+
+    fleet.set_directory("shop", namespace("shop"), claim("shop"))
+    override(fleet, "core", one=listing)
+    fleet.commit()
+    assert "DANGER: backups-end: Velero rejects every backup" in diff_after_excluding()
+
+
 def override(fleet, layer, **commits):
     argocd = fleet.read("fleet/lab.yaml")["argocd"]
     edit(fleet, argocd=argocd | {"layers": {layer: {"overrides": commits}} if commits else {}})

@@ -103,3 +103,14 @@ def including(namespaces: set[str], schedule: Manifest) -> Manifest:
     change = {"spec": {"template": {"includedNamespaces": [*selection.included, *added]}}}
     extended: Manifest = patched(schedule, change)
     return extended
+
+
+def without(namespaces: set[str], schedule: Manifest) -> Manifest:
+    """Return the Schedule without these entries in its list of namespaces."""
+    listed = texts(schedule, "spec", "template", "includedNamespaces")
+    kept = [each for each in listed if each not in namespaces]
+    # An empty list would select every namespace.
+    if not kept or len(kept) == len(listed):
+        return schedule
+    reduced: Manifest = patched(schedule, {"spec": {"template": {"includedNamespaces": kept}}})
+    return reduced

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import math
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final
 
 from charts_py.contract import labels, names
@@ -15,6 +15,7 @@ from charts_py.contract.backup_coverage.records import Selection
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule
+from charts_py.resources.backup.team_namespaces import excluded_by_label
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import POLICY_BINDING, POSTGRESQL, ObjectReview
 from charts_py.review.postgresql import archive_of
@@ -193,6 +194,31 @@ def backups_widened(review: ObjectReview) -> Iterator[Finding]:
             + ", ".join(sorted(added)),
             f"label each PVC or Secret that must stay out {labels.NO_BACKUP}=true",
         )
+
+
+@on_apply
+def excluded_namespace_listed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
+    """Synth keeps the two consistent in Git, but an override can hold back either the label or the list."""
+    if review.new is None or not review.is_a("Namespace", _SCHEDULE):
+        return
+    rejected = cluster.index(_newly_rejected_namespaces)
+    own = [review.object.name] if review.is_a("Namespace") else _selection(review.new).included
+    if conflicts := rejected.intersection(own):
+        yield Finding(
+            RiskRule.BACKUPS_END,
+            "Velero rejects every backup of a Schedule that lists a namespace with the label "
+            f"{labels.NO_BACKUP}: {', '.join(sorted(conflicts))}",
+            "label the namespace's PVCs instead, or first remove the override of core",
+        )
+
+
+def _newly_rejected_namespaces(cluster: ClusterChange) -> set[str]:
+    def rejected(objects: Callable[[str], Iterator[Manifest]]) -> set[str]:
+        listed = {name for each in objects(_SCHEDULE) for name in _selection(each).included}
+        return listed & excluded_by_label(list(objects("Namespace"))) if listed else set()
+
+    after = rejected(cluster.remaining)
+    return after - rejected(cluster.previous) if after else after
 
 
 def _selection(schedule: Manifest | None) -> Selection:
