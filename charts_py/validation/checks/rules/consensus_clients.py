@@ -44,6 +44,8 @@ class _Client(NamedTuple):
     policy: ObjectId
     field: str
     description: str
+    team: str
+    """Its namespace, or "" if that is unknown. The clients of one team can share a certificate."""
     certified: frozenset[str] = frozenset()
     """The names in its certificates, if the manifests have them."""
 
@@ -145,11 +147,19 @@ def _unlisted_certificates(view: ClusterView, members: PodTemplate, listed: Set[
     clients = list(_admitted_clients(view, members))
     # A certificate that is not among the manifests can have any name that no other client accounts for.
     unclaimed = set(filter(names.needs_certificate, listed)).difference(*(each.certified for each in clients))
+    teams = {client.team for client in clients if not client.certified}
     for client in clients:
-        if client.certified & listed or (unclaimed and not client.certified):
+        if client.certified & listed or (not client.certified and len(unclaimed) >= len(teams)):
             continue
         name = min(client.certified, default="DNS_NAME_IN_ITS_CERTIFICATE")
-        yield violation(client.policy, client.field, _message(client.description, f"name: {name}"))
+        message = _message(client.description, f"name: {name}")
+        if unclaimed and not client.certified:
+            message = (
+                f"{client.description} may connect to etcd, but the manifests do not have its certificate, "
+                f"and consensus.rights has entries for only {len(unclaimed)} of {len(teams)} such clients. "
+                "Give each its own entry, or the members deny it every key."
+            )
+        yield violation(client.policy, client.field, message)
 
 
 def _admitted_clients(view: ClusterView, members: PodTemplate) -> Iterator[_Client]:
@@ -165,19 +175,20 @@ def _admitted_clients(view: ClusterView, members: PodTemplate) -> Iterator[_Clie
             if not (has_any_port or any(includes_port(each, _PORT) for each in allowed_ports)):
                 continue
             for peer_field, peer in list(walk(allowed, "from[]", field)) or [(field, {})]:
-                for description, certified in _peer_clients(view, members, mapping(peer)):
-                    yield _Client(identity, peer_field, description, certified)
+                for client in _peer_clients(view, members, mapping(peer)):
+                    yield _Client(identity, peer_field, *client)
 
 
 def _peer_clients(
     view: ClusterView, members: PodTemplate, peer: Mapping[str, Any]
-) -> Iterator[tuple[str, frozenset[str]]]:
-    """Yield the description and the certified names of each of the user's clients in a policy's peer."""
+) -> Iterator[tuple[str, str, frozenset[str]]]:
+    """Yield the description, team and certified names of each of the user's clients in a policy's peer."""
     selector = mapping(peer, "podSelector")
     if text(selector, "matchLabels", labels.APP) in _OWN_APPS:
         return
     if not peer or "ipBlock" in peer:
-        yield f"a client at {text(peer, 'ipBlock', 'cidr') or 'any address'}", frozenset()
+        # One client can have several address ranges.
+        yield f"a client at {text(peer, 'ipBlock', 'cidr') or 'any address'}", "", frozenset()
         return
     namespaces: Collection[str] = [members.namespace]
     if "namespaceSelector" in peer:
@@ -186,15 +197,15 @@ def _peer_clients(
     if "podSelector" in peer and not selectors.is_empty(selector) and pods:
         for pod in pods:
             if pod.labels.get(labels.APP) not in _OWN_APPS:
-                yield str(pod.owner), _certified_names(view, members, pod)
+                yield str(pod.owner), pod.namespace, _certified_names(view, members, pod)
         return
     # Not every pod of a namespace is a client, but one with a certificate from the members' issuer is.
     holders = [
-        (str(pod.owner), certified)
+        (str(pod.owner), pod.namespace, certified)
         for pod in pods
         if pod.labels.get(labels.APP) not in _OWN_APPS and (certified := _certified_names(view, members, pod))
     ]
-    yield from holders or [("a pod that this peer selects", frozenset())]
+    yield from holders or [("a pod that this peer selects", "", frozenset())]
 
 
 def _certified_names(view: ClusterView, members: PodTemplate, pod: PodTemplate) -> frozenset[str]:

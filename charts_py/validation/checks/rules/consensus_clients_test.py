@@ -77,7 +77,7 @@ def test_every_kind_of_source_needs_an_entry_that_it_matches(source):
     assert not messages(KeyRight(name="web", namespace="shop"), source=source)
 
 
-def without_mesh(*entries, issuer=None, plain_keys=False, peer=None):
+def without_mesh(*entries, issuer=None, plain_keys=False, peer=None, second_namespace=None):
     """Check a client that mounts the Secret `tls`. With `issuer`, the manifests have its Certificate."""
     region = replace(
         LAB,
@@ -98,6 +98,10 @@ def without_mesh(*entries, issuer=None, plain_keys=False, peer=None):
         {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}},
         {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod},
     ]
+    if second_namespace:
+        second = {**metadata, "name": "worker", "namespace": second_namespace}
+        objects.append({"apiVersion": "v1", "kind": "Pod", "metadata": second, "spec": pod})
+        objects.append({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "blog"}})
     if issuer is not None:
         reference = {"name": issuer, "kind": "ClusterIssuer"}
         spec = {"secretName": "tls", "dnsNames": ["web.shop"], "issuerRef": reference}
@@ -120,6 +124,15 @@ def test_client_with_a_certificate_from_the_members_issuer_needs_an_entry_for_it
 def test_client_with_an_unknown_certificate_is_reported_unless_an_entry_can_be_its_own(issuer, peer):
     assert len(without_mesh("novacron-api", issuer=issuer, peer=peer)) == 1
     assert not without_mesh("other.example", issuer=issuer, peer=peer)
+
+
+def test_each_team_with_an_unknown_certificate_needs_its_own_entry():
+    peer = {"namespaceSelector": {}, "podSelector": {"matchLabels": WEB.labels}}
+    reported = without_mesh("shop.example", peer=peer, second_namespace="blog")
+    assert sorted(each.split()[1] for each in reported) == ["blog/worker", "shop/web"]
+    assert all("only 1 of 2 such clients" in each for each in reported)
+    assert not without_mesh("shop.example", "blog.example", peer=peer, second_namespace="blog")
+    assert not without_mesh("shop.example", peer=peer, second_namespace="shop")
 
 
 def test_plain_keys_need_no_entry():
