@@ -10,9 +10,10 @@ import shlex
 from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple
 
-from charts_py.contract import names
+from charts_py.contract import labels, names
 from charts_py.contract.accessors import mappings, number, sequence, string_set, text, value_at
 from charts_py.contract.argocd import objects as argo
+from charts_py.contract.backup_coverage.declared import EXCLUDES_ANNOTATION
 from charts_py.contract.manifest import qualified_kind
 from charts_py.contract.schema.quantity import is_smaller
 from charts_py.contract.workload_kinds import LONG_RUNNING, ROLLED_OUT, ROLLOUT
@@ -146,9 +147,19 @@ def _immutable_fields(review: ObjectReview) -> _Refusal | None:
         )
     if paths == "spec.loadBalancerClass":
         remedy += " to keep the load balancer and its address"
+    if all(map(_excludes_template_from_backups, refused)):
+        remedy = (
+            f"label the existing PVCs with kubectl instead of using {labels.NO_BACKUP} in the template or "
+            f"{EXCLUDES_ANNOTATION}, for which synth adds that label"
+        )
     if review.is_a("Job.batch"):
         remedy += ", make the Job an Argo CD hook"
     return _Refusal(cause, f"{remedy}, or delete the object first: {_delete_command(review)}")
+
+
+def _excludes_template_from_backups(change: Change) -> bool:
+    is_in_template = change.op == "add" and change.path.startswith("spec.volumeClaimTemplates")
+    return is_in_template and (change.new == {labels.NO_BACKUP: "true"} or labels.NO_BACKUP in change.path)
 
 
 def _may_be_assigned(change: Change) -> bool:

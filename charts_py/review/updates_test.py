@@ -65,3 +65,14 @@ def test_claim_is_refused_only_if_its_size_is_known_to_shrink(size, is_refused):
         for each in ("10Gi", size)
     )
     assert ["cannot shrink" in verdict.detail for verdict in verdicts(old, new)] == [is_refused]
+
+
+@pytest.mark.parametrize(
+    ("label", "is_exclusion"), [("velero.io/exclude-from-backup", True), ("tier", False)]
+)
+def test_refused_exclusion_of_a_claim_template_names_the_annotation_that_can_cause_it(label, is_exclusion):
+    old, new = (
+        [manifest("StatefulSet.apps", "db", {"spec": {"volumeClaimTemplates": [{"metadata": metadata}]}})]
+        for metadata in ({"name": "data"}, {"name": "data", "labels": {label: "true"}})
+    )
+    assert ["backup-volumes-excludes" in verdict.detail for verdict in verdicts(old, new)] == [is_exclusion]
