@@ -174,8 +174,5 @@ nav:
       - concepts/glossary.md
   - Development:
       - development/code-layout.md
-      - development/add-a-component.md
-      - development/rollout-mechanism.md
-      - development/wire-protocol.md
       - development/storage-formats.md
       - development/dependencies.md

@@ -9,6 +9,7 @@ updates:
     commit-message: {prefix: dependencies}
 
   # The consensus image contains etcd. The other modules are tools for the tests.
+  # CI runs the suites that use the tool. Run those that need root with `make test-affected`.
   - package-ecosystem: gomod
     directories: ["/tools/go/*"]
     schedule: {interval: weekly}
@@ -19,6 +20,7 @@ updates:
         update-types: [patch]
 
   # Copy new pins to charts_py/starter/workflow.yaml, which Dependabot does not read. A test checks this.
+  # Also copy them to docs/guides/rendered-manifests.md.
   - package-ecosystem: github-actions
     directory: /
     schedule: {interval: weekly}

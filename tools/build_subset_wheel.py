@@ -3,6 +3,13 @@
 The checkout's `pyproject.toml` defines the files, the version and the dependencies. These hooks select the
 ones that `charts_py/pyproject.toml` or `dwcp_runtime/pyproject.toml` lists. A source distribution contains
 that part of the checkout in the directory `checkout`.
+
+`novacron` contains both subsets instead of depending on them. None is on PyPI, so pip would look for the
+dependency under a name that anyone could register. Python packages cannot declare a conflict, so
+`novacron doctor` reports an environment that has two of them.
+
+`novacron-cli` needs `zstandard`, but not `backports.zstd`. Users get only `jsonschema-rs`, which is compiled
+and has no dependencies. `jsonschema` is a test dependency.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """List the layers of a region in deployment order, and the components in each layer.
 
-To add a component, see `docs/development/add-a-component.md`.
+To add a component, see this package's `README.md`.
 """
 
 from __future__ import annotations

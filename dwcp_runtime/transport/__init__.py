@@ -8,7 +8,7 @@
 The modules at this level are shared by both sides. Start reading at `send/__init__.py`, which follows one
 block through a transfer.
 
-Specify each addition to the protocol in `docs/development/wire-protocol.md`:
+Specify each addition to the protocol in this package's `README.md`:
 
 - A frame is a `@frame` class in `wire/frames.py`, with an unused number and a new capability (`needs=`).
   Allow it in `wire/connection_role.py`, and in `SINGLE_FILE` for `dwcp get`. Send it only if it was

@@ -1,4 +1,4 @@
-"""Follow `docs/development/add-a-component.md` in a copy of the repository, and check the result."""
+"""Follow `charts_py/resources/README.md` in a copy of the repository, and check the result."""
 
 import re
 import shutil
@@ -8,7 +8,7 @@ import pytest
 
 from tests.repository import ROOT, clone, program_output
 
-PAGE = (ROOT / "docs/development/add-a-component.md").read_text()
+PAGE = (ROOT / "charts_py/resources/README.md").read_text()
 
 
 def code_blocks():

@@ -5,7 +5,7 @@ Applications exist, `deployed.py` for what earlier commits deployed, `projects.p
 `applications.py` for Applications and ApplicationSets, `rollout.py` for the region-by-region rollout,
 `handover.py` for changes of ownership, `patches.py` for the user's changes, `add_ons.py` for the Helm charts
 of add-ons, and `install.py` for the settings of Argo CD itself. Those include `health/`, `order_policy.py`
-and `sync_policies.py`, which `docs/development/rollout-mechanism.md` explains.
+and `sync_policies.py`, which this package's `README.md` explains.
 
 To support a new Argo CD version, update `tools/go/argocd`, `tests/harness/crds.json` and
 `TESTED_ARGOCD_VERSION`. Run the scenarios `rollout-order`, `environments`, `freezes`,

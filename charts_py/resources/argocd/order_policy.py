@@ -4,7 +4,7 @@ A rollout promotes a commit by changing the source of a region's Application (`o
 evaluates the policy once for each Application that it could be waiting for (`params`). A denial fails the
 rollout's sync, which Argo CD retries. The regions of the earlier environment count as one more wave, and
 are compared by release instead of by commit. A rollout's record is admitted like a region after the last
-wave. See `docs/development/rollout-mechanism.md`.
+wave. See this package's `README.md`.
 """
 
 from __future__ import annotations

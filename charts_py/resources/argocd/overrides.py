@@ -1,6 +1,6 @@
 """Run one commit of a layer in one region, regardless of the order and the soak.
 
-`synth/overrides.py` validates that commit. See `docs/development/rollout-mechanism.md`.
+`synth/overrides.py` validates that commit. See this package's `README.md`.
 
 An Application runs one sync at a time, so the syncs of the bad commit must end before an override applies:
 

@@ -3,7 +3,7 @@
 Constructing a frame validates the bounds that its layout does not enforce. A violation raises `ValueError`,
 which the decoder reports as `malformed`. Integers are unsigned, indexes count blocks, and sizes are in bytes.
 
-Each frame's docstring starts with the side that sends it. docs/development/wire-protocol.md defines the order
+Each frame's docstring starts with the side that sends it. `transport/README.md` defines the order
 of the frames.
 """
 
