@@ -7,4 +7,7 @@
   `replay.py` finds those that change an object, `manifest_lines.py` covers the user's manifests, and
   `app_edits.py` the user's app.
 - Values in `novacron explain`: `explain.py` follows a setting, and `app_overrides.py` adds the app's patches.
+
+The diff never runs the user's app. If the app computes a value, the diff therefore lists every edit that the
+app may read.
 """

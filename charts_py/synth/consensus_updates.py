@@ -11,6 +11,9 @@ Charts that cdk8s synthesizes without `novacron synth` skip this module. Their r
 for a moment after a sync, and a patch that sets `rollingUpdate` must also set `type: RollingUpdate`.
 
 Its value is the first 32 hex digits of the SHA-256 of the patched template, as JSON with sorted keys.
+
+If a patch sets `updateStrategy.rollingUpdate` or the type `RollingUpdate`, Kubernetes performs a rolling
+update, which ignores the quorum. All members must be reachable before such a region changes.
 """
 
 from __future__ import annotations

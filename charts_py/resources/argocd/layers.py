@@ -1,4 +1,7 @@
-"""Decide which Applications a region has: one for each layer or chart that has, or once had, objects."""
+"""Decide which Applications a region has: one for each layer or chart that has, or once had, objects.
+
+While a chart that others depend on is unhealthy, any new chart that has a dependency may have to wait for it.
+"""
 
 from __future__ import annotations
 

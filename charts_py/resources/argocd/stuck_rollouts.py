@@ -6,6 +6,9 @@ mainly watches the regions' Applications. The alert also has a history, and limi
 The trigger fires after three failed sync attempts, after five minutes of an error, when a region has been
 syncing or unhealthy for 30 minutes, and for an override that is 24 hours old. A soak, a freeze, a wait for
 staging or an approval, a shorter canary, a lost region and a pending manual sync do not fire it.
+
+If a newer change interrupts a rollout and then waits for staging or an approval, the alert fires only if one
+of several regions has synced or self-healed since the last complete rollout.
 """
 
 from __future__ import annotations

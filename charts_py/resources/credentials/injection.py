@@ -129,7 +129,8 @@ def _migration_removals(pod: Mapping[str, Any], path: str, injections: Sequence[
 def _is_migration(init: Mapping[str, Any], pod: Mapping[str, Any], injection: Injection) -> bool:
     """Return whether an init container is a declared migration, or uses the database and has no other effect.
 
-    A manifest does not show whether the pod needs the files that a container writes, such as its settings.
+    A standby keeps an init container that is a sidecar, has extra privileges, or can write to a shared or
+    persistent volume. A manifest does not show whether the pod needs its result, such as a settings file.
     """
     if text(init, "name") in injection.migrations:
         return True

@@ -4,6 +4,9 @@
 for that mark first. The mark ends with the VM ID, because a clone inherits the description.
 
 The original VM can be in the same cluster. Its configuration outlives its node, so only a running one counts.
+The script looks for it before the download and before the start, ignores clones, and also stops if an online
+node does not answer in time. It stops for a VM that it created on another node, and for one that another
+failover script created from the same source on an online node.
 """
 
 from __future__ import annotations

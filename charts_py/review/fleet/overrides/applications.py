@@ -2,7 +2,7 @@
 
 An override rewrites annotations of its own Application and of each held one, or the generators of an
 ApplicationSet. A reviewer needs only the result: the commit that the region runs.
-`docs/concepts/glossary.md` defines override, held and kept, and `__init__.py` defines transition.
+`docs/concepts/glossary.md` defines override and held, and `__init__.py` defines kept and transition.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 One verdict covers every region in which an object changes in the same way. An override affects only some of
 those regions, so they need a verdict of their own.
-`docs/concepts/glossary.md` defines override, held and kept, and `__init__.py` defines transition.
+`docs/concepts/glossary.md` defines override and held, and `__init__.py` defines kept and transition.
 """
 
 from __future__ import annotations
