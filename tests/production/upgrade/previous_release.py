@@ -31,7 +31,7 @@ TOOLS: Final = ["platform", "kopia"]
 CRD_GROUPS: Final = frozenset({"postgresql.cnpg.io", "barmancloud.cnpg.io", "snapshot.storage.k8s.io"})
 SIMULATED: Final = {
     "Settings of the upgrade": "tests/production/upgrade/differences.yaml, and no addOns",
-    "Redis operator": "a stand-in that runs Debian's Redis with the generated sidecar and probes",
+    "Redis operator": "a stand-in that runs Debian's Redis with the generated sidecar, but not its probes",
     "CSI snapshots": "none; Velero's node agent copies the files of every volume",
     "novacron images --publish": "the nodes import the images; see make e2e-publishing",
 }

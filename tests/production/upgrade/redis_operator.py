@@ -1,6 +1,6 @@
 """A stand-in for the Opstree Redis operator, whose module and images are unavailable.
 
-It runs real servers with the sidecar, probes, volumes and configuration of the generated RedisCluster. Like
+It runs real servers with the sidecar, volumes and configuration of the generated RedisCluster. Like
 the operator, it updates the leaders before the followers, and a master hands over before its pod stops.
 """
 
@@ -179,12 +179,8 @@ def _server(spec: Object, of_role: Object) -> Object:
         ],
         "resources": spec["kubernetesConfig"]["resources"],
         "securityContext": of_role["securityContext"],
-        "livenessProbe": of_role["livenessProbe"],
-        "readinessProbe": {
-            **of_role["readinessProbe"],
-            "exec": {"command": ["sh", "-c", f"{_CLI} ping | grep PONG"]},
-            "timeoutSeconds": 5,
-        },
+        # Probes that start a process in each of the six pods would overload two cores.
+        "readinessProbe": {**of_role["readinessProbe"], "tcpSocket": {"port": _PORT}, "periodSeconds": 3},
         "lifecycle": {"preStop": {"exec": {"command": ["sh", "-c", _HAND_OVER]}}},
         "volumeMounts": [
             {"name": "tls-certs", "mountPath": "/tls"},
