@@ -183,8 +183,8 @@ class Writes:
 
 
 @contextmanager
-def writing(client: Client, script: str = _WRITE_LOOP) -> Iterator[Writes]:
-    """Commit a few rows per second during the block. `script` answers each ID with `ok` or `failed`."""
+def writing(client: Client, script: str = _WRITE_LOOP, *, interval: float = 0.3) -> Iterator[Writes]:
+    """Commit one row after another during the block. `script` answers each ID with `ok` or `failed`."""
     writes = Writes()
     command = [BINARIES / "kubectl", "exec", "-i", client.pod, "-n", TEAM_NAMESPACE, "--"]
 
@@ -197,7 +197,7 @@ def writing(client: Client, script: str = _WRITE_LOOP) -> Iterator[Writes]:
             text=True,
         ) as loop:
             assert loop.stdin and loop.stdout
-            while not stop.wait(0.3):
+            while not stop.wait(interval):
                 row = time.time_ns()
                 print(row, file=loop.stdin, flush=True)
                 if loop.stdout.readline() == "ok\n":

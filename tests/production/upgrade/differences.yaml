@@ -12,7 +12,8 @@ redis:
 backup:
   enabled: true
   bucket: {name: backups-us-east-1, region: us-east-1, endpoint: "http://10.77.0.1:7070"}
-  crossRegion: {name: backups-eu-west-1, region: eu-west-1, endpoint: "http://10.77.0.1:7070"}
+  # The S3 server has only one region.
+  crossRegion: {name: backups-eu-west-1, region: us-east-1, endpoint: "http://10.77.0.1:7070"}
 consensus:
   rights: null
   rightsInMesh: null

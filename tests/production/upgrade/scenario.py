@@ -109,8 +109,8 @@ def _start_clients(platform: Platform, stack: ExitStack) -> Load:
     load = Load(
         clients=Clients(platform, stack),
         pod=pod,
-        rows=stack.enter_context(database.writing(pod)),
-        cached=stack.enter_context(database.writing(pod, team.CACHE_LOOP)),
+        rows=stack.enter_context(database.writing(pod, interval=1)),
+        cached=stack.enter_context(database.writing(pod, team.CACHE_LOOP, interval=1)),
     )
     no_request_fails(load.clients.observe())
     check_contains("200", team.etcd_request(pod, "PUT", _FOREIGN_KEY, "not ours"))
