@@ -45,12 +45,13 @@ class Observation:
 
 
 class Clients:
-    def __init__(self, platform: Platform, stack: ExitStack) -> None:
-        """Start the clients. They stop when `stack` closes."""
+    def __init__(self, platform: Platform, stack: ExitStack, *, slowdown: float = 1) -> None:
+        """Start the clients. They stop when `stack` closes. `slowdown` multiplies their intervals."""
         self.api: ApiClients = api_clients(platform)
         self.api.upload_image()
         (team_pod,) = platform.kubectl.items("pods", "-n", TEAM_NAMESPACE)
         self.keys = KeyClients(find_container(platform, team_pod).process())
+        self.keys.think_seconds *= slowdown
         self.second_region = _start_second_region(platform)
         self.webhook = stack.enter_context(serving_webhook(WEBHOOK_PORT))
         self.timings: list[Timing] = []
@@ -59,9 +60,9 @@ class Clients:
         self._store_down: list[float] = []
         self._observed_until = time.monotonic()
         for task in (
-            partial(self.api.poll, STATUS_ROUTE, interval=0.3),
-            partial(self.api.poll, STATUS_ROUTE, interval=1, keep_alive=False),
-            partial(self.api.poll, IMAGES_ROUTE, interval=0.3),
+            partial(self.api.poll, STATUS_ROUTE, interval=0.3 * slowdown),
+            partial(self.api.poll, STATUS_ROUTE, interval=slowdown, keep_alive=False),
+            partial(self.api.poll, IMAGES_ROUTE, interval=0.3 * slowdown),
             self.api.download_slowly,
             self.keys.run,
             self._transfers.run,

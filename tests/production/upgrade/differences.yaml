@@ -24,3 +24,13 @@ consensus:
 monitoring: null
 dashboards: null
 api: {strategy: null}
+
+# Otherwise, the surge pods of the upgrade preempt the team's pod.
+addOns:
+  istio:
+    values:
+      istiod:
+        global:
+          proxy:
+            resources:
+              requests: {cpu: 20m}

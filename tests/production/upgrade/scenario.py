@@ -107,7 +107,7 @@ def run_upgrade(platform: Platform, report: Report) -> None:
 def _start_clients(platform: Platform, stack: ExitStack) -> Load:
     pod = Client.connect(platform.kubectl)
     load = Load(
-        clients=Clients(platform, stack),
+        clients=Clients(platform, stack, slowdown=5),
         pod=pod,
         rows=stack.enter_context(database.writing(pod, interval=1)),
         cached=stack.enter_context(database.writing(pod, team.CACHE_LOOP, interval=1)),
