@@ -26,6 +26,7 @@ class Terminal:
 
     def __call__(self, script: str, typed: str = "") -> str:
         """Run commands, and return their output, which also goes to `logs/terminal.log` in `home`."""
+        (self.home / "logs").mkdir(exist_ok=True)
         log = shlex.quote(str(self.home / "logs" / "terminal.log"))
         path = os.pathsep.join([str(self.programs), str(BINARIES), os.environ["PATH"]])
         return run(
