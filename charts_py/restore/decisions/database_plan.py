@@ -37,9 +37,13 @@ class Situation:
 
 
 def directory(live: Manifest | None) -> str:
+    return _archive_parameter(live, "serverName")
+
+
+def _archive_parameter(live: Manifest | None, name: str) -> str:
     for plugin in mappings(live, "spec", "plugins"):
         if plugin["name"] == archive.PLUGIN:
-            return text(plugin, "parameters", "serverName")
+            return text(plugin, "parameters", name)
     return ""
 
 
@@ -108,7 +112,19 @@ def _plan_for_predecessor(situation: Situation) -> Plan:
         )
 
     # A standby is rebuilt from its source's archive.
-    if has_condition(live, "ContinuousArchiving") and settings.replica_of is None:
+    if settings.replica_of is not None:
+        return Plan("replace")
+    if _archive_parameter(live, "barmanObjectName") != archive.store_name(situation.region):
+        # The ObjectStore of the earlier archive has just been recreated, so its status lists no backups.
+        if settings.restore_to is not None:
+            return Plan("replace")
+        return Plan(
+            "fail",
+            f"it does not archive to {bucket_key(situation.region)}, so that archive lacks its latest data; "
+            "restore from the bucket that it uses, or set postgresql.restoreTo to a time before the archive "
+            "moved. Then merge, and run the command with --start-over",
+        )
+    if has_condition(live, "ContinuousArchiving"):
         if _started_empty(live) and not _predates_backup(situation):
             return Plan("fail", "the archive contains only a database that was created after the backup")
         window = value_at(situation.object_store, "status", "serverRecoveryWindow", directory(live))

@@ -11,9 +11,9 @@ WINDOW = {"lastSuccessfulBackupTime": BEFORE}
 STORE = {"status": {"serverRecoveryWindow": {f"novacron-postgresql-{each}": WINDOW for each in (0, 1)}}}
 
 
-def region(rebuilds):
+def region(rebuilds, restore_to=None):
     backup = Backup(enabled=True, bucket=Bucket(name="backups", region="us-east-1"))
-    return lab(postgresql=Postgresql(rebuilds=rebuilds), backup=backup)
+    return lab(postgresql=Postgresql(rebuilds=rebuilds, restore_to=restore_to), backup=backup)
 
 
 def cluster(rebuilds, created, *, started=True, archives=True):
@@ -25,10 +25,10 @@ def cluster(rebuilds, created, *, started=True, archives=True):
     return live
 
 
-def plan(rebuilds, live, *, store=STORE, bucket=True):
+def plan(rebuilds, live, *, store=STORE, bucket=True, restore_to=None):
     return decide(
         Situation(
-            region=region(rebuilds),
+            region=region(rebuilds, restore_to),
             live=live,
             object_store=store,
             is_bucket_available=bucket,
@@ -63,6 +63,15 @@ def test_cluster_that_never_started_is_replaced_when_rebuilds_is_corrected():
 def test_database_is_not_deleted_for_an_archive_that_lacks_the_data():
     assert "no base backup" in plan(1, cluster(0, BEFORE), store=None).reason
     assert "created after the backup" in plan(1, cluster(0, AFTER)).reason
+
+
+@pytest.mark.parametrize("archives", [True, False])
+def test_archive_from_before_a_move_replaces_the_database_only_for_a_point_in_time(archives):
+    live = cluster(0, BEFORE, archives=archives)
+    live["spec"]["plugins"][0]["parameters"]["barmanObjectName"] = "novacron-postgresql-cross-region"
+    assert plan(1, live, store={}, restore_to=BEFORE).action == "replace"
+    result = plan(1, live, store={})
+    assert (result.action, "lacks its latest data" in result.reason) == ("fail", True)
 
 
 def test_lost_bucket_is_named_and_deletes_no_database():
