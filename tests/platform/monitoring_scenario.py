@@ -272,14 +272,19 @@ def _check_queries(kubectl: Kubectl) -> None:
     generated = kubectl.get("prometheusrule", names.PRODUCT, "-n", NAMESPACE)["spec"]["groups"][0]["rules"]
     health = {rule["name"]: rule.get("lastError", rule["health"]) for rule in PROMETHEUS.rules()}
     check_equal("the rules' health", {"Watchdog": "ok"} | {rule["alert"]: "ok" for rule in generated}, health)
-    empty_panels = []
+    empty_panels = {}
     for title, query in monitoring_metrics.dashboard_queries(kubectl, NAMESPACE).items():
         now = time.time()
-        has_data = PROMETHEUS.get("query_range", query=query, start=now - 600, end=now, step=10)["result"]
-        if not has_data and not monitoring_metrics.absent_series(PROMETHEUS, [query]):
-            empty_panels.append(title)
+        if not PROMETHEUS.get("query_range", query=query, start=now - 600, end=now, step=10)["result"]:
+            empty_panels[title] = query
     needs_a_month = "NovaCron: API / Error budget remaining (30 days) / remaining"
-    check_equal("panels without data", [needs_a_month], empty_panels)
+    check_equal("the error budget is empty", True, bool(empty_panels.pop(needs_a_month, None)))
+    unexplained = [
+        title
+        for title, query in empty_panels.items()
+        if not monitoring_metrics.absent_series(PROMETHEUS, [query])
+    ]
+    check_equal("panels without data", [], unexplained)
 
 
 def _wait_for_notification[Result](webhook: Webhook, find: Callable[[], Result | None]) -> Result:

@@ -73,7 +73,7 @@ class Stack:
 
     def objects(self, pagerduty_url: str) -> list[Object]:
         """Return all objects. Alertmanager sends PagerDuty's events to `pagerduty_url`."""
-        return [*self.alerting_objects(pagerduty_url), self._kubelet_monitor()]
+        return [*self.alerting_objects(pagerduty_url), self._kubelet_monitor(), self.api_server_monitor()]
 
     def alerting_objects(self, pagerduty_url: str) -> list[Object]:
         """Return all objects except the monitor of the kubelets, whose scrapes need the most CPU time."""
