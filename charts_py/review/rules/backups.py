@@ -9,13 +9,12 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from charts_py.contract import labels, names
-from charts_py.contract.accessors import mapping, sequence, string_set, value_at
+from charts_py.contract.accessors import mapping, sequence, string_set, text, value_at
 from charts_py.contract.backup_coverage.declared import EXCLUDES_ANNOTATION, Exclusion, declared_claims
-from charts_py.contract.backup_coverage.records import Selection
+from charts_py.contract.backup_coverage.records import Selection, has_exclusion_label
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule
-from charts_py.resources.backup.team_namespaces import excluded_by_label
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import POLICY_BINDING, POSTGRESQL, ObjectReview
 from charts_py.review.postgresql import archive_of
@@ -215,7 +214,11 @@ def excluded_namespace_listed(review: ObjectReview, cluster: ClusterChange) -> I
 def _newly_rejected_namespaces(cluster: ClusterChange) -> set[str]:
     def rejected(objects: Callable[[str], Iterator[Manifest]]) -> set[str]:
         listed = {name for each in objects(_SCHEDULE) for name in _selection(each).included}
-        return listed & excluded_by_label(list(objects("Namespace"))) if listed else set()
+        if not listed:
+            return set()
+        return listed & {
+            text(each, "metadata", "name") for each in objects("Namespace") if has_exclusion_label(each)
+        }
 
     after = rejected(cluster.remaining)
     return after - rejected(cluster.previous) if after else after
