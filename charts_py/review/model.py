@@ -215,6 +215,10 @@ class ObjectReview:
         """Return whether the object has one of these kinds, each in the format of `qualified_kind`."""
         return self._kind in kinds
 
+    def adds(self, kind: str, name: str) -> bool:
+        """Return whether the change adds this object."""
+        return self.old is None and self.is_a(kind) and self.object.name == name
+
     @cached_property
     def _kind(self) -> str:
         return qualified_kind(self.object)

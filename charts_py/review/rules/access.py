@@ -305,10 +305,7 @@ def api_tokens_follow_an_empty_entry(review: ObjectReview) -> Iterator[Finding]:
 @on_apply
 def secret_store_limited(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """Synth rejects the fleet's own violations, but cannot see the objects that teams create elsewhere."""
-    is_added = (
-        review.old is None and review.is_a(POLICY_BINDING) and review.object.name == names.SECRET_STORE_POLICY
-    )
-    if is_added and any(cluster.previous(_EXTERNAL_SECRET)):
+    if review.adds(POLICY_BINDING, names.SECRET_STORE_POLICY) and any(cluster.previous(_EXTERNAL_SECRET)):
         yield Finding(
             RiskRule.ACCESS_REVOKED,
             "teams can no longer create or change objects of External Secrets that reach other entries than "

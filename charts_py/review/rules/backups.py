@@ -163,12 +163,7 @@ def backups_stopped_or_narrowed(review: ObjectReview) -> Iterator[Finding]:
 @on_apply
 def public_password_refused(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """This is only a warning, because the manifests do not show which password a cluster has."""
-    is_added = (
-        review.old is None
-        and review.is_a(POLICY_BINDING)
-        and review.object.name == names.BACKUP_PASSWORD_POLICY
-    )
-    if is_added and any(cluster.previous(_SCHEDULE)):
+    if review.adds(POLICY_BINDING, names.BACKUP_PASSWORD_POLICY) and any(cluster.previous(_SCHEDULE)):
         yield Finding(
             RiskRule.BACKUPS_END,
             "if the cluster has Velero's public password, backups stop until you replace it",

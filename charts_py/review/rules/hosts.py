@@ -39,12 +39,11 @@ _DNS_OWNER: Final = ("spec", "source", "helm", "valuesObject", "txtOwnerId")
 @on_apply
 def served_hosts_reserved(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """Synth rejects the fleet's own violations, but cannot see the objects that teams create elsewhere."""
-    is_added = review.old is None and review.is_a(_POLICY) and review.object.name == names.PUBLIC_HOSTS_POLICY
-    if is_added and any(cluster.previous(ISTIO_GATEWAY)):
+    if review.adds(_POLICY, names.PUBLIC_HOSTS_POLICY) and any(cluster.previous(ISTIO_GATEWAY)):
         yield Finding(
             RiskRule.ACCESS_REVOKED,
             "teams can no longer create or change a Gateway or VirtualService that names a host of the API "
-            "or of expose, or that takes port 80 or 443 from the ingress gateway",
+            "or of mesh.expose(), or that takes port 80 or 443 from the ingress gateway",
             "check their objects outside this fleet; see docs/guides/istio.md#give-a-service-a-public-host",
         )
 
