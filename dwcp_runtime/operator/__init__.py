@@ -23,6 +23,7 @@ The reconcilers:
   replaces outdated pods through `member_updates`.
 - `volumes` expands PVCs.
 - `backup_coverage` reports the PVCs that are in no recent backup.
+- `postgresql_replicas` has CloudNativePG replace a replica that cannot follow the primary.
 - `links` polls the replica store for the state of its links to other regions.
 - `vm_replication` replicates KubeVirt VMs to other regions.
 
@@ -35,6 +36,6 @@ an error is worth a retry.
 `kube` contains the Kubernetes client, the informer, the work queue and leader election. `delivery` is a
 separate process, built from the same pieces, that deploys regions without Git and Argo CD.
 
-A new Kubernetes API call needs its permission in `operator/`, `vms/` or `backup/` of `charts_py/resources/`,
-and a test in `tests/operator/`.
+A new Kubernetes API call needs its permission in `operator/`, `vms/`, `backup/` or `postgresql/` of
+`charts_py/resources/`, and a test in `tests/operator/`.
 """

@@ -10,7 +10,7 @@ from typing import Final
 
 from charts_py.contract.processes import metrics as contract
 from charts_py.contract.processes.backup_drill import BackupDrillResult
-from dwcp_runtime.operator import backup_coverage, backup_drill
+from dwcp_runtime.operator import backup_coverage, backup_drill, postgresql_replicas
 from dwcp_runtime.operator.caches import ALL_PODS, Caches
 from dwcp_runtime.operator.certificates import CertificateReconciler, StoreTokenReconciler
 from dwcp_runtime.operator.consensus import ConsensusReconciler
@@ -32,11 +32,12 @@ STORE_TOKEN: Final = "store-token"
 LINKS: Final = "links"
 VMS: Final = "vms"
 COVERAGE: Final = backup_coverage.WORK
+REPLICAS: Final = postgresql_replicas.WORK
 DRILL: Final = "drill"
 STATUS: Final = "status"
 
 RECONCILERS_BY_KIND: Final[dict[str, tuple[str, ...]]] = {
-    "novacronregions": (CERTIFICATES, CONSENSUS, VOLUMES, VMS, COVERAGE, STATUS),
+    "novacronregions": (CERTIFICATES, CONSENSUS, VOLUMES, VMS, COVERAGE, REPLICAS, STATUS),
     "novacronclusters": (STATUS,),
     "statefulsets": (CERTIFICATES, CONSENSUS, VOLUMES, STATUS),
     "daemonsets": (CERTIFICATES, STORE_TOKEN, STATUS),
@@ -81,6 +82,7 @@ class RegionController:
         volumes, links = VolumeReconciler(caches), LinkMonitor(caches, pod_client)
         statuses = StatusReconciler(caches, self._certificates, self._consensus, volumes, links)
         self._coverage = backup_coverage.CoverageMonitor(kube)
+        replicas = postgresql_replicas.ReplicaReconciler(kube)
         self._last_drill: BackupDrillResult | None = None
         self._reconcilers: dict[str, Callable[[], Awaitable[float | None]]] = {
             CERTIFICATES: lambda: self._certificates.run(self._consensus.reports),
@@ -90,6 +92,7 @@ class RegionController:
             LINKS: links.run,
             VMS: VmReconciler(caches).run,
             COVERAGE: lambda: self._coverage.run(caches.region),
+            REPLICAS: lambda: replicas.run(caches.region),
             STATUS: statuses.run,
         }
         if options.drills:

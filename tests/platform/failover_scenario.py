@@ -8,14 +8,16 @@ from contextlib import contextmanager
 
 from charts_py.contract import names
 from charts_py.contract.settings.databases import Postgresql
-from tests.harness.kubectl import Kubectl
+from tests.harness.kubectl import CommandError, Kubectl
 from tests.harness.report import CheckError, Report, check_equal
+from tests.harness.wait import wait_until
 from tests.platform import database
 from tests.platform.database import Client, Writes
 from tests.platform.platform import Platform, wait_for, wait_for_pods
 
 _OPERATORS = f"--namespace={names.POSTGRESQL_OPERATOR_NAMESPACE}"
 _READS_AFTER_RETURN = 20
+_REPLACEMENT_SECONDS = 240
 
 
 def run_switchover(platform: Platform, report: Report) -> None:
@@ -32,9 +34,15 @@ def run_zone_loss(platform: Platform, report: Report) -> None:
     lost = "the zone of the primary, the operator's leader and the plugin is lost, but no confirmed row"
     report.step(lost, lambda: _lose_zone(platform, report), needs=grown)
     report.step(
-        "the zone returns, and the former primary becomes a replica with the same rows",
-        lambda: _check_replicas_agree(platform.kubectl),
+        "the zone returns, and the operator replaces the replica that followed the former primary",
+        lambda: _wait_for_replacement(platform.kubectl),
         needs=lost,
+    )
+    report.step(
+        "every instance has the same rows", lambda: _check_replicas_agree(platform.kubectl), needs=lost
+    )
+    report.step(
+        "the operator cannot change an instance's image", lambda: _check_image_is_fixed(platform.kubectl)
     )
 
     # The later scenarios run two regions, which do not fit on one computer at the default size.
@@ -140,6 +148,32 @@ def _wait_for_new_primary(kubectl: Kubectl, old_primary: str, writes: Writes) ->
         lambda: kubectl("get", *database.CLUSTER),
     )
     writes.wait_for_more()
+
+
+def _wait_for_replacement(kubectl: Kubectl) -> None:
+    """The isolated primary shuts down, and only the replica in its zone receives that checkpoint."""
+    events = wait_until(
+        "the operator replaces a replica",
+        lambda: kubectl.items("events", "-n", names.NAMESPACE, "--field-selector=reason=ReplicaReplaced"),
+        seconds=_REPLACEMENT_SECONDS,
+        details=lambda: kubectl(
+            "get", *database.CLUSTER, "--output=jsonpath={.status.instancesReportedState}"
+        ),
+        interval=2,
+    )
+    check_equal("the number of replaced replicas", 1, len(events))
+
+
+def _check_image_is_fixed(kubectl: Kubectl) -> None:
+    as_operator = f"--as=system:serviceaccount:{names.SYSTEM_NAMESPACE}:{names.OPERATOR}"
+    pod = (f"pod/{database.primary(kubectl)}", "-n", names.NAMESPACE)
+    try:
+        kubectl("set", "image", *pod, "postgres=registry.example.com/other", "--dry-run=server", as_operator)
+    except CommandError as error:
+        if "may only annotate" not in str(error):
+            raise
+    else:
+        raise CheckError("the API server accepted the image")
 
 
 def _check_replicas_agree(kubectl: Kubectl) -> None:

@@ -129,6 +129,9 @@ spec:
     name: novacron-postgresql-rebuilds
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
+    name: novacron-postgresql-repair
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicy
     name: novacron-public-hosts
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
@@ -169,6 +172,9 @@ spec:
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-postgresql-rebuilds
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicyBinding
+    name: novacron-postgresql-repair
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-public-hosts

@@ -317,7 +317,7 @@ OPERATOR_LEADS: Final = _gauge(
 )
 OPERATOR_RUNS: Final = _counter(
     "novacron_operator_runs_total",
-    "Reconciliations. `work` is `certificates`, `consensus`, `volumes` or `status`, and `outcome` is "
+    "Reconciliations. `work` names the task, such as `certificates` or `consensus`, and `outcome` is "
     "`done` or `failed`.",
     "work",
     "outcome",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import ClassVar, Final
 
 from charts_py.contract import third_party
 from charts_py.contract.schema.patterns import DNS_NAME, IMAGE, QUANTITY, REGION_NAME, SINGLE_LINE, UTC_TIME
@@ -12,6 +12,8 @@ from charts_py.contract.schema.setting import CelRule, optional, setting, settin
 from charts_py.contract.settings import conditions
 from charts_py.contract.settings.compute import Resources, compute
 from charts_py.contract.settings.platform import Bucket
+
+MAX_POSTGRESQL_REPLICAS: Final = 9
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -58,7 +60,7 @@ class Postgresql:
         "zones can block writes.",
         default=4,
         minimum=2,
-        maximum=9,
+        maximum=MAX_POSTGRESQL_REPLICAS,
     )
     max_connections: int = setting(
         "Maximum number of concurrent client connections to PgBouncer. PostgreSQL's own `max_connections` "

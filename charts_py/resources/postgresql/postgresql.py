@@ -29,7 +29,7 @@ from charts_py.resources.network import policies as network_policies
 from charts_py.resources.nodes import lost_node
 from charts_py.resources.objects import disruption_budget
 from charts_py.resources.postgresql import archive as postgresql_archive
-from charts_py.resources.postgresql import archive_policies
+from charts_py.resources.postgresql import archive_policies, replica_repair
 
 DATABASE: Final = "app"
 """The name of the application database, and of the user that owns it."""
@@ -61,6 +61,7 @@ def manifests(region: Region) -> list[Manifest]:
         ),
         *postgresql_archive.manifests(region),
         *archive_policies.manifests(region),
+        *replica_repair.manifests(),
         _cluster(region, settings),
         _pooler(region, settings),
         # This budget is for the poolers. CloudNativePG creates the budgets for the servers.

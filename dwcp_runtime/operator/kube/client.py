@@ -32,6 +32,8 @@ MAX_CONCURRENT_REQUESTS: Final = 2
 cost.
 """
 
+MAX_LOG_BYTES: Final = 8 << 20
+
 MAX_RETRY_AFTER_SECONDS: Final = 60.0
 READ_BUFFER_BYTES: Final = 1 << 21
 """Limits the length of a line in a watch, which holds a whole object. aiohttp accepts lines of twice this
@@ -222,6 +224,11 @@ class KubeClient:
                 return None
             raise
 
+    async def read_log(self, path: str, container: str, *, lines: int) -> list[bytes]:
+        """Return the last lines of a container's log. A crashed container returns those of its last run."""
+        query = {"container": container, "tailLines": str(lines), "limitBytes": str(MAX_LOG_BYTES)}
+        return await self._exchange("GET", path, bytes.splitlines, query=query, accept="*/*")
+
     async def create(self, path: str, body: Manifest) -> Manifest:
         """Create an object in the collection `path`. This fails with status 409 if the name is taken."""
         return await self._send("POST", path, body=body, query={"fieldManager": self.field_manager})
@@ -338,16 +345,23 @@ class KubeClient:
             await self._session.close()
             self._session = self._cached_tls = None
 
-    async def _send(
+    async def _send(self, method: str, path: str, **request: Any) -> Manifest:
+        # KubeVirt's response to a freeze has an empty body.
+        return dict(
+            await self._exchange(method, path, lambda content: json.loads(content or b"{}"), **request)
+        )
+
+    async def _exchange[T](
         self,
         method: str,
         path: str,
+        parse: Callable[[bytes], T],
         *,
         body: Manifest | None = None,
         query: Mapping[str, str] | None = None,
         content_type: str = _JSON,
         accept: str = _JSON,
-    ) -> Manifest:
+    ) -> T:
         await self._wait_for_retry_after()
         timeout = aiohttp.ClientTimeout(total=REQUEST_TIMEOUT_SECONDS)
         headers = {"Accept": accept, **({} if body is None else {"Content-Type": content_type})}
@@ -358,14 +372,13 @@ class KubeClient:
                 content = await response.read()
                 if response.status >= 300:
                     raise self._error_from_response(method, path, response, content)
-                # KubeVirt's response to a freeze has an empty body.
-                document = json.loads(content or b"{}")
+                document = parse(content)
         except (aiohttp.ClientError, OSError, ValueError, TimeoutError) as error:
             raise _connection_error(f"{method} {path} got no response", error) from error
         if method != "GET":
             kind = plural_of(path)
             self.writes[kind] = self.writes.get(kind, 0) + 1
-        return dict(document)
+        return document
 
     def _request(
         self,
