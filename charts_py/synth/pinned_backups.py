@@ -8,7 +8,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from charts_py.contract.accessors import identify
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.finding import Finding
+from charts_py.contract.labels import NO_BACKUP
+from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import GENERATED
 from charts_py.contract.settings.delivery import ArgoCd
@@ -19,6 +21,7 @@ from charts_py.resources.argocd.overrides import held_regions
 from charts_py.resources.backup import exclusions, team_namespaces
 from charts_py.synth.committed import Committed
 from charts_py.synth.generated_version import Version, read_commit
+from charts_py.validation.checks.rules.backup_volumes import LISTS_EXCLUDED_RULE
 
 if TYPE_CHECKING:
     from charts_py.synth.builder import BuildResult
@@ -85,6 +88,57 @@ def with_pinned_namespaces(
         header = files[path].partition(b"\n")[0].decode().removeprefix("# ")
         files[path], objects[path] = to_yaml(adapted, header), (adapted,)
     return replace(built, files=files, objects=objects)
+
+
+def rejected_backup_findings(
+    root: Path,
+    region: Region,
+    built: BuildResult,
+    *,
+    argocd: ArgoCd,
+    layers: Sequence[RegionLayer],
+    committed: Committed,
+) -> Iterator[Finding]:
+    """Yield an error for each excluded Namespace that the Schedules of an older `core` still list.
+
+    Synth cannot change those Schedules, and Velero would reject all of the region's backups.
+    """
+    pinned = [each for each in layers if each.region.path == region.path and each.override]
+    older = [*pinned, *_held_layers(region, argocd, layers)]
+    core = next((each for each in older if each.name == "core"), None)
+    if core is None:
+        return
+
+    if core.pinned.objects:
+        schedules = _pinned_objects(root, core, "Schedule")
+    else:
+        # Git does not show the commit of a held layer, and a shallow clone lacks that of an override.
+        files = [
+            path for path, each in built.objects.items() if team_namespaces.is_generated_schedule(each[0])
+        ]
+        paths = [f"{GENERATED}/{region.path}/{path}" for path in files]
+        schedules = [each for old in committed.replaced for each in _read(old, paths)]
+
+    replaced = {identity for layer in pinned if layer.pinned.objects for identity in layer.objects}
+    running = [each for each in built.manifests if identify(each) not in replaced]
+    running += [each for layer in pinned for each in _pinned_objects(root, layer, "Namespace")]
+    for name in sorted(team_namespaces.scheduled(schedules) & team_namespaces.excluded_by_label(running)):
+        yield Finding(
+            LISTS_EXCLUDED_RULE,
+            f"an override keeps Schedules that list {name}, so the label {NO_BACKUP} would make Velero "
+            "reject every backup",
+            "until the override of core is removed, put the label on the namespace's PVCs instead",
+            cluster=region.path,
+            object=ObjectId(group="", kind="Namespace", namespace="", name=name),
+            field="metadata.labels",
+        )
+
+
+def _pinned_objects(root: Path, layer: RegionLayer, kind: str) -> list[Manifest]:
+    paths = [path for identity, path in layer.pinned.objects.items() if identity.kind == kind]
+    if not paths or layer.override is None:
+        return []
+    return _read(read_commit(root.absolute(), layer.override), paths)
 
 
 def _needed_only_by(layers: Sequence[RegionLayer], region: Region, manifests: Sequence[Manifest]) -> set[str]:

@@ -237,20 +237,26 @@ def test_namespace_that_the_pinned_commit_excludes_stays_unlisted_even_in_a_shal
 
 
 @pytest.mark.slow
-def test_excluding_a_namespace_that_an_overridden_core_lists_is_a_danger(fleet):
-    def diff_after_excluding():
-        fleet.set_directory("shop", labeled(namespace("shop")), claim("shop"))
-        assert novacron(fleet, "synth").returncode == 0
-        return novacron(fleet, "diff").stdout
-
+def test_excluded_namespace_is_refused_while_an_overridden_core_lists_it(fleet):
+    unlisted = fleet.commit()
     fleet.set_directory("shop", namespace("shop"), claim("shop"))
     listing = fleet.commit()
-    assert "Velero rejects every backup" not in diff_after_excluding()
-
-    fleet.set_directory("shop", namespace("shop"), claim("shop"))
     override(fleet, "core", one=listing)
     fleet.commit()
-    assert "DANGER: backups-end: Velero rejects every backup" in diff_after_excluding()
+    git(fleet.root, "clone", "--quiet", "--depth=1", fleet.root.as_uri(), "../clone")
+
+    for each in (fleet, TeamFleet(root=fleet.root.parent / "clone")):
+        each.set_directory("shop", labeled(namespace("shop")), claim("shop"))
+        refusal = novacron(each, "synth")
+        assert refusal.returncode == 1
+        assert "an override keeps Schedules that list shop" in refusal.stdout
+
+    override(fleet, "core", one=unlisted)
+    assert novacron(fleet, "synth").returncode == 0
+
+    override(fleet, "core", one=listing)
+    fleet.set_directory("shop", namespace("shop"), labeled(claim("shop")))
+    assert novacron(fleet, "synth").returncode == 0
 
 
 def override(fleet, layer, **commits):

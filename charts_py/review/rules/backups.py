@@ -5,13 +5,13 @@ from __future__ import annotations
 import json
 import math
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract import labels, names
-from charts_py.contract.accessors import mapping, sequence, string_set, text, value_at
+from charts_py.contract.accessors import mapping, sequence, string_set, value_at
 from charts_py.contract.backup_coverage.declared import EXCLUDES_ANNOTATION, Exclusion, declared_claims
-from charts_py.contract.backup_coverage.records import Selection, has_exclusion_label
+from charts_py.contract.backup_coverage.records import Selection
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule
@@ -188,35 +188,6 @@ def backups_widened(review: ObjectReview) -> Iterator[Finding]:
             + ", ".join(sorted(added)),
             f"label each PVC or Secret that must stay out {labels.NO_BACKUP}=true",
         )
-
-
-@on_apply
-def excluded_namespace_listed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
-    """Synth keeps the two consistent in Git, but an override can hold back either the label or the list."""
-    if review.new is None or not review.is_a("Namespace", _SCHEDULE):
-        return
-    rejected = cluster.index(_newly_rejected_namespaces)
-    own = [review.object.name] if review.is_a("Namespace") else _selection(review.new).included
-    if conflicts := rejected.intersection(own):
-        yield Finding(
-            RiskRule.BACKUPS_END,
-            "Velero rejects every backup of a Schedule that lists a namespace with the label "
-            f"{labels.NO_BACKUP}: {', '.join(sorted(conflicts))}",
-            "label the namespace's PVCs instead, or first remove the override of core",
-        )
-
-
-def _newly_rejected_namespaces(cluster: ClusterChange) -> set[str]:
-    def rejected(objects: Callable[[str], Iterator[Manifest]]) -> set[str]:
-        listed = {name for each in objects(_SCHEDULE) for name in _selection(each).included}
-        if not listed:
-            return set()
-        return listed & {
-            text(each, "metadata", "name") for each in objects("Namespace") if has_exclusion_label(each)
-        }
-
-    after = rejected(cluster.remaining)
-    return after - rejected(cluster.previous) if after else after
 
 
 def _selection(schedule: Manifest | None) -> Selection:

@@ -123,6 +123,9 @@ toleration-invalid: [[Pod shop/web, {spec: {tolerations: [{operator: Exists, val
 backup-skips-volume:
   - [Schedule.velero.io velero/novacron-hourly-backup, {spec: {template: {excludedResources: [pvc]}}}]
   - [PersistentVolumeClaim shop/data, {}]
+backup-lists-excluded-namespace:
+  - [Schedule.velero.io velero/novacron-hourly-backup, {spec: {template: {includedNamespaces: [scratch]}}}]
+  - [Namespace scratch, {metadata: {labels: {velero.io/exclude-from-backup: "true"}}}]
 backup-exclusion-ignored:
   - [Schedule.velero.io velero/novacron-hourly-backup, {spec: {template: {includedNamespaces: [shop]}}}]
   - - Deployment.apps shop/cache

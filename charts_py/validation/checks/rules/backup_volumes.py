@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract import names
-from charts_py.contract.accessors import mapping, string_map, text
+from charts_py.contract.accessors import mapping, string_map, text, texts
 from charts_py.contract.backup_coverage.declared import (
     EXCLUDES_ANNOTATION,
     DeclaredClaim,
@@ -21,6 +21,8 @@ from charts_py.resources.backup.consensus import VELERO_VOLUMES_ANNOTATION
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 from charts_py.validation.checks.rules.backup import backup_specs, includes_namespace, includes_pvc
+
+LISTS_EXCLUDED_RULE: Final = "backup-lists-excluded-namespace"
 
 _DEFAULT_CLASS: Final = "storageclass.kubernetes.io/is-default-class"
 _LOCAL_PATH: Final = "rancher.io/local-path"
@@ -52,6 +54,19 @@ def backup_exclusion_ignored(view: ClusterView) -> Iterator[Finding]:
             problem = f"{excludes}, but another workload mounts it without that annotation"
             fix = f'to exclude it, {_OPT_OUT}. To back it up, set that label to "false"'
             yield violation(claim.owner, claim.field, problem, fix)
+
+
+@rule(LISTS_EXCLUDED_RULE, RuleSeverity.ERROR)
+def backup_lists_excluded_namespace(view: ClusterView) -> Iterator[Finding]:
+    """No Schedule lists a Namespace with Velero's exclusion label, for which Velero rejects a backup."""
+    for identity, schedule in view.of_kinds("Schedule.velero.io"):
+        for name in texts(schedule, "spec", "template", "includedNamespaces"):
+            if has_exclusion_label(view.get("Namespace", "", name)):
+                problem = (
+                    f"Velero rejects every backup, because the Namespace {name} has the label {NO_BACKUP}"
+                )
+                fix = "remove the label, or remove the namespace from this list or from backup.namespaces"
+                yield violation(identity, "spec.template.includedNamespaces", problem, fix, rejected=[name])
 
 
 def _unlabeled_claims(view: ClusterView) -> list[DeclaredClaim]:
