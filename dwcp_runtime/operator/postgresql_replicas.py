@@ -8,10 +8,15 @@ from typing import Final
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import value_at
 from charts_py.contract.manifest import Manifest
-from dwcp_runtime.operator.decisions.diverged_replicas import find_rejection, find_suspects, is_instance_of
+from dwcp_runtime.operator.decisions.diverged_replicas import (
+    find_rejection,
+    find_suspects,
+    is_instance_of,
+    predates_primary,
+)
 from dwcp_runtime.operator.events import record_event
 from dwcp_runtime.operator.kube.client import KubeClient, KubeError
-from dwcp_runtime.operator.kube.kind import PODS, POSTGRESQL_CLUSTERS
+from dwcp_runtime.operator.kube.kind import PODS, POSTGRESQL_CLUSTERS, PVCS
 from dwcp_runtime.operator.kube.workqueue import FailureLog
 
 WORK: Final = "postgresql-replicas"
@@ -63,6 +68,9 @@ class ReplicaReconciler:
         log_lines = await self._kube.read_log(PODS.object_path(name, "log"), "postgres", lines=_LOG_LINES)
         rejection = find_rejection(log_lines, timeline)
         if rejection is None:
+            return
+        pvcs = await self._kube.get(PVCS.path, {"fieldSelector": f"metadata.name={name}"})
+        if not any(predates_primary(pvc, cluster) for pvc in pvcs["items"]):
             return
 
         # CloudNativePG deletes the pod and its PVC, unless the instance has become the primary since. The

@@ -11,12 +11,14 @@ from dwcp_runtime.operator.kube import kind
 from tests.fakes.kubernetes import error_response
 from tests.harness.rbac import denied_accesses
 from tests.harness.wait import until
-from tests.operator.fake_region import running_operator, simulated_region
+from tests.operator.fake_region import example_manifests, running_operator, simulated_region
 
 FORKED = (
     "new timeline 3 forked off current database system timeline 2 before current recovery point 0/B0000A0"
 )
-PRIMARY, UNREACHABLE, HEALTHY, FOREIGN, DIVERGED = (f"{names.POSTGRESQL}-{serial}" for serial in range(1, 6))
+PRIMARY, UNREACHABLE, HEALTHY, FOREIGN, NEW_COPY, DIVERGED = (
+    f"{names.POSTGRESQL}-{serial}" for serial in range(1, 7)
+)
 
 
 def log(message):
@@ -29,11 +31,13 @@ async def add_database_after_failover(fake):
         UNREACHABLE: error_response(500, "dial tcp: no route to host"),
         HEALTHY: log("new target timeline is 3"),
         FOREIGN: log(FORKED),
+        NEW_COPY: log(FORKED),
         DIVERGED: log(FORKED),
     }
     reports = {name: {"timeLineID": 2} for name in logs} | {PRIMARY: {"isPrimary": True, "timeLineID": 3}}
     status = {
         "currentPrimary": PRIMARY,
+        "currentPrimaryTimestamp": "2026-01-02T00:00:00.123456Z",
         "targetPrimary": PRIMARY,
         "instanceNames": list(logs),
         "instancesReportedState": reports,
@@ -43,6 +47,10 @@ async def add_database_after_failover(fake):
     for name, response in logs.items():
         metadata = {"name": name, "ownerReferences": [{"uid": "another" if name == FOREIGN else "ours"}]}
         await fake.server.put(kind.PODS.path, {"metadata": metadata, "status": {"phase": "Running"}})
+        created = "2026-01-03T00:00:00Z" if name == NEW_COPY else "2026-01-01T00:00:00Z"
+        await fake.server.put(
+            kind.PVCS.path, {"metadata": {"name": name, "creationTimestamp": created}, "spec": {}}
+        )
         fake.server.queued_responses_by_path[kind.PODS.object_path(name, "log")].append(response)
 
     spec = {**fake.find(kind.REGIONS, "local")["spec"], "postgresql": {"replicas": 4}}
@@ -71,5 +79,10 @@ async def test_only_the_diverged_replica_is_replaced(tmp_path):
         f"replacing the PostgreSQL replica {DIVERGED}, which cannot follow the primary: {FORKED}"
     ]
     roles = [each for each in replica_repair.manifests() if each["kind"] == "Role"]
+    roles += [
+        each.object
+        for each in example_manifests().of_kind("Role")
+        if each.object["metadata"]["name"] == names.OPERATOR
+    ]
     requests = [each for each in fake.server.uses if each.name.startswith(names.POSTGRESQL)]
     assert denied_accesses(roles, requests) == []

@@ -18,6 +18,7 @@ from typing import Any, Final
 
 from charts_py.contract.accessors import value_at
 from charts_py.contract.manifest import Manifest
+from dwcp_runtime.operator.decisions.conditions import parse_time
 
 _REJECTION: Final = re.compile(
     r"(?:new|requested) timeline (?P<timeline>\d+) "
@@ -51,6 +52,16 @@ def find_suspects(cluster: Manifest) -> Suspects | None:
 def is_instance_of(pod: Manifest, cluster: Manifest) -> bool:
     owners = pod["metadata"].get("ownerReferences") or ()
     return any(owner["uid"] == cluster["metadata"]["uid"] for owner in owners)
+
+
+def predates_primary(pvc: Manifest, cluster: Manifest) -> bool:
+    """Return whether the replica existed before the failover.
+
+    A copy of the current primary fails for another reason, such as a foreign history file in the archive.
+    Every further copy would fail too, and leave a retained volume behind.
+    """
+    promoted = value_at(cluster, "status", "currentPrimaryTimestamp")
+    return bool(promoted) and parse_time(pvc["metadata"]["creationTimestamp"]) < parse_time(promoted)
 
 
 def find_rejection(log_lines: Iterable[bytes], timeline: int) -> str | None:
