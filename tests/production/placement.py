@@ -6,13 +6,13 @@ import asyncio
 import base64
 import ssl
 import tempfile
-from contextlib import ExitStack
 from pathlib import Path
 
 from charts_py.contract import names
 from charts_py.contract.access import ports
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from tests.istio.proxies import network_namespace
+from tests.platform.failover_scenario import cordoned
 from tests.platform.platform import TIMEOUT_SECONDS, Platform, wait_for, wait_for_pods
 from tests.production.api_clients import STATUS_ROUTE, ApiClients
 from tests.production.pods import find_container, node_of, pod_on
@@ -44,23 +44,24 @@ def move_leader(platform: Platform, api: ApiClients, node: str) -> None:
 
 
 def ensure_pod_on(platform: Platform, node: str, namespace: str, selector: str) -> None:
-    """Move one of the selected pods to `node`, unless one already runs there."""
+    """Leave exactly one of the selected pods on `node`, so that it gets all requests from that zone."""
     kubectl = platform.kubectl
 
-    def pods() -> dict[str, str]:
+    def pods(*, on_node: bool) -> list[str]:
         found = kubectl.items("pods", "-n", namespace, "-l", selector)
-        return {node_of(pod): pod["metadata"]["name"] for pod in found}
+        return sorted(pod["metadata"]["name"] for pod in found if (node_of(pod) == node) is on_node)
 
-    if node in (before := pods()):
+    present = pods(on_node=True)
+    if len(present) == 1:
         return
-    with ExitStack() as stack:
-        for other in platform.nodes:
-            if other.name != node:
-                kubectl("cordon", other.name)
-                stack.callback(kubectl, "uncordon", other.name)
-        kubectl("delete", "pod", before[min(before)], "-n", namespace, seconds=TIMEOUT_SECONDS)
-        wait_for(f"a pod with {selector} is on {node}", lambda: node in pods(), pods)
-    wait_for_pods(kubectl)
+    if present:
+        moved, closed = present[1:], [node]
+    else:
+        moved, closed = pods(on_node=False)[:1], [each.name for each in platform.nodes if each.name != node]
+    with cordoned(kubectl, closed):
+        kubectl("delete", "pods", *moved, "-n", namespace, seconds=TIMEOUT_SECONDS)
+        wait_for(f"one pod with {selector} is on {node}", lambda: len(pods(on_node=True)) == 1)
+        wait_for_pods(kubectl)
 
 
 def _member_context(platform: Platform) -> ssl.SSLContext:
