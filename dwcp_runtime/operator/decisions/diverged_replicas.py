@@ -40,7 +40,7 @@ def find_suspects(cluster: Manifest) -> Suspects | None:
     That is the case during a failover, and in a standby region, where every instance is in recovery.
     """
     status = cluster.get("status") or {}
-    primary, reports = status.get("currentPrimary"), status.get("instancesReportedState") or {}
+    primary, reports = status.get("currentPrimary", ""), status.get("instancesReportedState") or {}
     timeline = value_at(reports, primary, "timeLineID")
     if primary != status.get("targetPrimary") or not value_at(reports, primary, "isPrimary") or not timeline:
         return None
