@@ -9,13 +9,14 @@ from pathlib import Path
 
 from dwcp_runtime.consensus.etcd import process as process_module
 from dwcp_runtime.consensus.etcd.process import parse_line, start_etcd
+from tests.harness.wait import until
 
 ROOT = Path(__file__).parents[3]
 SLEEPS = [sys.executable, "-c", "import time; time.sleep(600)"]
 IGNORES_SIGTERM = [
     sys.executable,
     "-c",
-    "import signal, time; signal.signal(15, signal.SIG_IGN); time.sleep(600)",
+    "import signal, sys, time; signal.signal(15, signal.SIG_IGN); open(sys.argv[1], 'w'); time.sleep(600)",
 ]
 PANICS = [sys.executable, "-c", "import sys; print('panic: no', file=sys.stderr); sys.exit(3)"]
 
@@ -35,8 +36,8 @@ async def test_stop_sends_sigterm_and_removes_the_pid_file(tmp_path):
 
 
 async def test_process_that_ignores_sigterm_is_killed(tmp_path):
-    process = await start_etcd(IGNORES_SIGTERM, pid_file=tmp_path / "pid")
-    await asyncio.sleep(0.5)
+    process = await start_etcd([*IGNORES_SIGTERM, str(tmp_path / "ready")], pid_file=tmp_path / "pid")
+    await until((tmp_path / "ready").exists)
     assert await process.stop(seconds=0.2) == -signal.SIGKILL
 
 
