@@ -39,7 +39,6 @@ _BACKUPS: Final = Finding(
     RiskRule.BACKUPS_END,
     "it no longer creates or stores backups",
     "make sure that another object covers the same data",
-    fleet_advice="; velero backup get lists the existing backups",
 )
 _WORKLOAD: Final = Finding(
     RiskRule.WORKLOAD_REMOVED, "its pods stop", "make sure that nothing depends on them"
