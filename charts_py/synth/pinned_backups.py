@@ -123,13 +123,17 @@ def rejected_backup_findings(
     running = [each for each in built.manifests if identify(each) not in replaced]
     running += [each for layer in pinned for each in _pinned_objects(root, layer, "Namespace")]
     for name in sorted(team_namespaces.scheduled(schedules) & team_namespaces.excluded_by_label(running)):
+        namespace = ObjectId(group="", kind="Namespace", namespace="", name=name)
+        fix = "until the override of core is removed, put the label on the namespace's PVCs instead"
+        if owner := next((each for each in pinned if namespace in each.pinned.objects), None):
+            fix = f"override {owner.name} with a commit without that label, or core with one that has it"
         yield Finding(
             LISTS_EXCLUDED_RULE,
             f"an override keeps Schedules that list {name}, so the label {NO_BACKUP} would make Velero "
             "reject every backup",
-            "until the override of core is removed, put the label on the namespace's PVCs instead",
+            fix,
             cluster=region.path,
-            object=ObjectId(group="", kind="Namespace", namespace="", name=name),
+            object=namespace,
             field="metadata.labels",
         )
 

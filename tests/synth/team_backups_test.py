@@ -252,11 +252,15 @@ def test_excluded_namespace_is_refused_while_an_overridden_core_lists_it(fleet):
         assert "an override keeps Schedules that list shop" in refusal.stdout
 
     override(fleet, "core", one=unlisted)
-    assert novacron(fleet, "synth").returncode == 0
+    excluding = fleet.commit()
 
     override(fleet, "core", one=listing)
     fleet.set_directory("shop", namespace("shop"), labeled(claim("shop")))
     assert novacron(fleet, "synth").returncode == 0
+
+    layers = {"core": {"overrides": {"one": listing}}, "app/shop": {"overrides": {"one": excluding}}}
+    edit(fleet, argocd=fleet.read("fleet/lab.yaml")["argocd"] | {"layers": layers})
+    assert "Override app/shop with a commit without that label" in novacron(fleet, "synth").stdout
 
 
 def override(fleet, layer, **commits):

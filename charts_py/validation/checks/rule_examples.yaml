@@ -125,7 +125,7 @@ backup-skips-volume:
   - [PersistentVolumeClaim shop/data, {}]
 backup-lists-excluded-namespace:
   - [Schedule.velero.io velero/novacron-hourly-backup, {spec: {template: {includedNamespaces: [scratch]}}}]
-  - [Namespace scratch, {metadata: {labels: {velero.io/exclude-from-backup: "true"}}}]
+  - [Namespace scratch, {metadata: {name: scratch, labels: {velero.io/exclude-from-backup: "true"}}}]
 backup-exclusion-ignored:
   - [Schedule.velero.io velero/novacron-hourly-backup, {spec: {template: {includedNamespaces: [shop]}}}]
   - - Deployment.apps shop/cache
