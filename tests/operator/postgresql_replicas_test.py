@@ -6,12 +6,13 @@ import pytest
 from aiohttp import web
 
 from charts_py.contract import labels, names
-from charts_py.resources.postgresql import replica_repair
 from dwcp_runtime.operator.kube import kind
 from tests.fakes.kubernetes import error_response
 from tests.harness.rbac import denied_accesses
+from tests.harness.region_tree import read_region
 from tests.harness.wait import until
-from tests.operator.fake_region import example_manifests, running_operator, simulated_region
+from tests.operator.fake_region import running_operator, simulated_region
+from tests.repository import ROOT
 
 FORKED = (
     "new timeline 3 forked off current database system timeline 2 before current recovery point 0/B0000A0"
@@ -78,11 +79,8 @@ async def test_only_the_diverged_replica_is_replaced(tmp_path):
     assert replacement_events(fake) == [
         f"replacing the PostgreSQL replica {DIVERGED}, which cannot follow the primary: {FORKED}"
     ]
-    roles = [each for each in replica_repair.manifests() if each["kind"] == "Role"]
-    roles += [
-        each.object
-        for each in example_manifests().of_kind("Role")
-        if each.object["metadata"]["name"] == names.OPERATOR
-    ]
+    production = read_region(ROOT / "generated" / "production" / "us-east-1")
+    roles = [each.object for each in production.of_kind("Role")]
+    roles = [each for each in roles if each["metadata"]["name"] == names.OPERATOR]
     requests = [each for each in fake.server.uses if each.name.startswith(names.POSTGRESQL)]
     assert denied_accesses(roles, requests) == []

@@ -23,6 +23,7 @@ from charts_py.resources.monitoring import traces
 from charts_py.resources.nodes import lost_node
 from charts_py.resources.objects import disruption_budget, manifest
 from charts_py.resources.operator import crds
+from charts_py.resources.postgresql import replica_repair
 from charts_py.resources.rbac import rule
 
 COMPONENT: Final = "operator"
@@ -99,6 +100,7 @@ def _workload_rules(region: Region) -> list[dict[str, Any]]:
         rule("apps", ["statefulsets/scale"], ["patch"], names.CONSENSUS),
         rule("", ["pods"], _WATCH),
         *_member_update_rules(),
+        *(replica_repair.OPERATOR_RULES if region.postgresql is not None else ()),
         rule("", ["persistentvolumeclaims"], [*_WATCH, "patch"]),
         rule("", ["events"], ["create", "list"]),
         *_secret_rules(

@@ -61,7 +61,7 @@ def manifests(region: Region) -> list[Manifest]:
         ),
         *postgresql_archive.manifests(region),
         *archive_policies.manifests(region),
-        *replica_repair.manifests(),
+        *replica_repair.policy(),
         _cluster(region, settings),
         _pooler(region, settings),
         # This budget is for the poolers. CloudNativePG creates the budgets for the servers.

@@ -116,6 +116,49 @@ rules:
   resourceNames:
   - novacron-consensus
 - apiGroups:
+  - postgresql.cnpg.io
+  resources:
+  - clusters
+  verbs:
+  - get
+  resourceNames:
+  - novacron-postgresql
+- apiGroups:
+  - ""
+  resources:
+  - pods
+  verbs:
+  - get
+  - patch
+  resourceNames:
+  - novacron-postgresql-1
+  - novacron-postgresql-2
+  - novacron-postgresql-3
+  - novacron-postgresql-4
+  - novacron-postgresql-5
+  - novacron-postgresql-6
+  - novacron-postgresql-7
+  - novacron-postgresql-8
+  - novacron-postgresql-9
+  - novacron-postgresql-10
+- apiGroups:
+  - ""
+  resources:
+  - pods/log
+  verbs:
+  - get
+  resourceNames:
+  - novacron-postgresql-1
+  - novacron-postgresql-2
+  - novacron-postgresql-3
+  - novacron-postgresql-4
+  - novacron-postgresql-5
+  - novacron-postgresql-6
+  - novacron-postgresql-7
+  - novacron-postgresql-8
+  - novacron-postgresql-9
+  - novacron-postgresql-10
+- apiGroups:
   - ""
   resources:
   - persistentvolumeclaims
