@@ -154,7 +154,9 @@ def _wait_for_replacement(kubectl: Kubectl) -> None:
     """The isolated primary shuts down, and only the replica in its zone receives that checkpoint."""
     events = wait_until(
         "the operator replaces a replica",
-        lambda: kubectl.items("events", "-n", names.NAMESPACE, "--field-selector=reason=ReplicaReplaced"),
+        lambda: (
+            kubectl.items("events", "-n", names.NAMESPACE, "--field-selector=reason=ReplicaReplaced") or None
+        ),
         seconds=_REPLACEMENT_SECONDS,
         details=lambda: kubectl(
             "get", *database.CLUSTER, "--output=jsonpath={.status.instancesReportedState}"
