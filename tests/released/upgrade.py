@@ -10,6 +10,7 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.contract.supported_versions import OLDEST_VERSION
 from charts_py.fleet.read import read_sources
 from charts_py.fleet.version_rules import version_problems
+from charts_py.resources import rbac
 from charts_py.resources.mesh import client_identity
 from tests.released.data import unpack
 from tests.repository import Repository, git
@@ -42,6 +43,9 @@ FOR_VOLUME_BACKUPS = (
 
 FOR_DATABASE_VOLUMES = ("StorageClass.storage.k8s.io novacron-postgresql",)
 """The object that 4.0 adds to a cloud region with PostgreSQL."""
+
+FOR_REPLICA_REPAIR = ("novacron-postgresql-repair",)
+"""The name of the admission policy that 4.0 adds to a region with PostgreSQL."""
 
 FOR_SECRET_STORE = ("novacron-secret-store",)
 """The name of the admission policy that 4.0 adds to a region with `secrets`."""
@@ -96,7 +100,7 @@ class Upgrade:
             is_policy = re.search(r"AdmissionPolicy.*-argocd(\.\d+)?$", verdict["object"])
             is_for_argocd = is_policy or verdict["object"] in {*OPTIONAL, FOR_GATES}
             added = FOR_VOLUME_BACKUPS + FOR_DATABASE_VOLUMES + FOR_SECRET_STORE + FOR_SIDECARS
-            added += FOR_PUBLIC_HOSTS
+            added += FOR_PUBLIC_HOSTS + FOR_REPLICA_REPAIR
             is_expected = is_for_argocd or verdict["object"].endswith(added)
             if not (is_expected and verdict["effect"] == "created"):
                 effects.add(verdict["effect"])
@@ -177,10 +181,16 @@ def is_for_coverage_check(old, new):
     return bool(gained)
 
 
-def is_for_zone_check(old, new):
-    """Return whether the operator's role gains only the permission that the upgrade notes announce."""
-    nodes = {"apiGroups": [""], "resources": ["nodes"], "verbs": ["list", "watch"]}
-    others = [rule for rule in new.get("rules", ()) if rule != nodes]
+def is_announced_for_operator(old, new):
+    """Return whether the operator's role gains only the permissions that the upgrade notes announce."""
+    instances = [f"novacron-postgresql-{serial}" for serial in range(1, 11)]
+    announced = [
+        rbac.rule("", ["nodes"], ["list", "watch"]),
+        rbac.rule("postgresql.cnpg.io", ["clusters"], ["get"], "novacron-postgresql"),
+        rbac.rule("", ["pods"], ["get", "patch"], *instances),
+        rbac.rule("", ["pods/log"], ["get"], *instances),
+    ]
+    others = [each for each in new.get("rules", ()) if each not in announced]
     return new["metadata"]["name"] == "novacron-operator" and new.get("rules") != others == old.get("rules")
 
 
@@ -188,7 +198,7 @@ def without_announced_grants(project):
     """Remove the entries that let the core project sync the new objects, as the upgrade notes say."""
     spec = dict(project["spec"])
     cluster, namespaced = "clusterResourceWhitelist", "namespaceResourceWhitelist"
-    added = FOR_VOLUME_BACKUPS + FOR_SECRET_STORE + FOR_PUBLIC_HOSTS
+    added = FOR_VOLUME_BACKUPS + FOR_SECRET_STORE + FOR_PUBLIC_HOSTS + FOR_REPLICA_REPAIR
     spec[cluster] = [each for each in spec[cluster] if each.get("name") not in added]
     storage_class = {"group": "storage.k8s.io", "kind": "StorageClass", "name": "novacron-postgresql"}
     spec[cluster] = [each for each in spec[cluster] if each != storage_class]
@@ -216,7 +226,9 @@ def assert_no_unreported_access(upgrade):
             and manifest | {"metadata": None} != old | {"metadata": None}
         )
         if "Role" in identity.kind and (
-            is_for_new_images or is_for_coverage_check(old, manifest) or is_for_zone_check(old, manifest)
+            is_for_new_images
+            or is_for_coverage_check(old, manifest)
+            or is_announced_for_operator(old, manifest)
         ):
             verdicts = [each for each in upgrade.verdicts if each["object"] == str(identity)]
             assert "more-rights" in [risk["rule"] for each in verdicts for risk in each["risks"]], identity
