@@ -44,7 +44,7 @@ from charts_py.synth.ingress_gateways import IngressGateways
 from charts_py.synth.kept_grants import with_kept_grants, without_revoking_patches
 from charts_py.synth.overrides import Overrides
 from charts_py.synth.parallelism import region_processes
-from charts_py.synth.pinned_backups import rejected_backup_findings, with_pinned_namespaces
+from charts_py.synth.pinned_backups import with_pinned_namespaces
 from charts_py.synth.progress import Progress
 from charts_py.synth.region_build import RegionResult, determinism_findings
 from charts_py.synth.removals import Removals, find_removals, refuse_stranded_objects
@@ -183,9 +183,6 @@ def _build_tree(
     for region in regions:
         path, settings = region.path, by_name[region.environment].argocd
         written[path] = with_pinned_namespaces(
-            session.root, region, written[path], argocd=settings, layers=layers, committed=committed
-        )
-        findings_by_cluster[path] += rejected_backup_findings(
             session.root, region, written[path], argocd=settings, layers=layers, committed=committed
         )
     objects = {path: build.manifests for path, build in written.items()}

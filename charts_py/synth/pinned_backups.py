@@ -8,9 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from charts_py.contract.accessors import identify
-from charts_py.contract.finding import Finding
-from charts_py.contract.labels import NO_BACKUP
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.repository import GENERATED
 from charts_py.contract.settings.delivery import ArgoCd
@@ -21,7 +19,6 @@ from charts_py.resources.argocd.overrides import held_regions
 from charts_py.resources.backup import exclusions, team_namespaces
 from charts_py.synth.committed import Committed
 from charts_py.synth.generated_version import Version, read_commit
-from charts_py.validation.checks.rules.backup_volumes import LISTS_EXCLUDED_RULE
 
 if TYPE_CHECKING:
     from charts_py.synth.builder import BuildResult
@@ -58,7 +55,6 @@ def with_pinned_namespaces(
     excluded: set[str] = set()
 
     older: list[Manifest] = []
-    unknown = list(held)
     for layer in pinned:
         if layer.override and layer.pinned and layer.pinned.objects:
             older += _read(read_commit(root.absolute(), layer.override), list(layer.pinned.objects.values()))
@@ -66,14 +62,9 @@ def with_pinned_namespaces(
         # A shallow clone lacks the commit. The run that added the override has recorded what it needs.
         namespaces |= previous
         excluded |= exclusions.refused(recorded)
-        unknown.append(layer)
 
     # The current objects can exclude a volume or a namespace that the pinned ones use.
-    both = [*built.manifests, *older]
-    namespaces |= team_namespaces.with_volumes(region, both)
-    omitted = team_namespaces.excluded_by_label(both)
-    if previous:
-        omitted |= _needed_only_by(unknown, region, both) - previous
+    namespaces |= team_namespaces.with_volumes(region, [*built.manifests, *older])
 
     replaced = {identity for layer in pinned for identity in layer.objects}
     running = [each for each in built.manifests if identify(each) not in replaced]
@@ -84,73 +75,10 @@ def with_pinned_namespaces(
         if exclusions.is_policy(manifest):
             adapted = exclusions.refusing(excluded, manifest)
         else:
-            adapted = team_namespaces.without(omitted, team_namespaces.including(namespaces, manifest))
+            adapted = team_namespaces.including(namespaces, manifest)
         header = files[path].partition(b"\n")[0].decode().removeprefix("# ")
         files[path], objects[path] = to_yaml(adapted, header), (adapted,)
     return replace(built, files=files, objects=objects)
-
-
-def rejected_backup_findings(
-    root: Path,
-    region: Region,
-    built: BuildResult,
-    *,
-    argocd: ArgoCd,
-    layers: Sequence[RegionLayer],
-    committed: Committed,
-) -> Iterator[Finding]:
-    """Yield an error for each excluded Namespace that the Schedules of an older `core` still list.
-
-    Synth cannot change those Schedules, and Velero would reject all of the region's backups.
-    """
-    pinned = [each for each in layers if each.region.path == region.path and each.override]
-    older = [*pinned, *_held_layers(region, argocd, layers)]
-    core = next((each for each in older if each.name == "core"), None)
-    if core is None:
-        return
-
-    if core.pinned.objects:
-        schedules = _pinned_objects(root, core, "Schedule")
-    else:
-        # Git does not show the commit of a held layer, and a shallow clone lacks that of an override.
-        files = [
-            path for path, each in built.objects.items() if team_namespaces.is_generated_schedule(each[0])
-        ]
-        paths = [f"{GENERATED}/{region.path}/{path}" for path in files]
-        schedules = [each for old in committed.replaced for each in _read(old, paths)]
-
-    replaced = {identity for layer in pinned if layer.pinned.objects for identity in layer.objects}
-    running = [each for each in built.manifests if identify(each) not in replaced]
-    running += [each for layer in pinned for each in _pinned_objects(root, layer, "Namespace")]
-    for name in sorted(team_namespaces.scheduled(schedules) & team_namespaces.excluded_by_label(running)):
-        namespace = ObjectId(group="", kind="Namespace", namespace="", name=name)
-        fix = "until the override of core is removed, put the label on the namespace's PVCs instead"
-        if owner := next((each for each in pinned if namespace in each.pinned.objects), None):
-            fix = f"override {owner.name} with a commit without that label, or core with one that has it"
-        yield Finding(
-            LISTS_EXCLUDED_RULE,
-            f"an override keeps Schedules that list {name}, so the label {NO_BACKUP} would make Velero "
-            "reject every backup",
-            fix,
-            cluster=region.path,
-            object=namespace,
-            field="metadata.labels",
-        )
-
-
-def _pinned_objects(root: Path, layer: RegionLayer, kind: str) -> list[Manifest]:
-    paths = [path for identity, path in layer.pinned.objects.items() if identity.kind == kind]
-    if not paths or layer.override is None:
-        return []
-    return _read(read_commit(root.absolute(), layer.override), paths)
-
-
-def _needed_only_by(layers: Sequence[RegionLayer], region: Region, manifests: Sequence[Manifest]) -> set[str]:
-    """At the unknown commit of these layers, such a namespace can be missing or have the exclusion label."""
-    own = {identity for layer in layers for identity in layer.objects}
-    others = [each for each in manifests if identify(each) not in own]
-    needed = team_namespaces.with_volumes(region, others) | set(region.backup.namespaces or ())
-    return {each.name for each in own if each.kind == "Namespace"} - needed
 
 
 def _held_layers(region: Region, argocd: ArgoCd, layers: Sequence[RegionLayer]) -> Iterator[RegionLayer]:

@@ -13,7 +13,9 @@ from tests.recovery.lab import Lab
 from tests.recovery.procedures import RUN, deploy
 
 _BACKUP = "policy"
+_WITHOUT_TEAM = "without-team"
 _TEAM = "studio"
+_MISSING = "later"
 _STORE_POD = f"{names.DWCP_STORE}-0"
 _STORE_PVC = f"{names.DWCP_DATA}-{_STORE_POD}"
 _RESTORED = (claims.STORE, "studio/local", "studio/job")
@@ -82,8 +84,8 @@ def _create_volumes(lab: Lab) -> None:
     kubectl("patch", pod, "-n", _TEAM, "--subresource=status", "-p", "status: {phase: Succeeded}")
 
 
-def _uploads(lab: Lab, kind: str) -> list[Object]:
-    selector = f"velero.io/backup-name={_BACKUP}"
+def _uploads(lab: Lab, kind: str, backup: str = _BACKUP) -> list[Object]:
+    selector = f"velero.io/backup-name={backup}"
     return [
         each["spec"] for each in lab.site.kubectl.items(kind, "-n", names.VELERO_NAMESPACE, "-l", selector)
     ]
@@ -122,6 +124,24 @@ def _restore(lab: Lab) -> None:
     check_equal("the VM's files", [".kopiaignore", "latest"], restored)
 
 
+def _back_up_without_the_team(lab: Lab) -> None:
+    """The Schedule still lists both namespaces, as it does while a freeze or an override holds `core`."""
+    lab.region["existing"][f"Namespace {_MISSING}"] = "a team that has not synced yet"
+    lab.region["backup"]["namespaces"].append(_MISSING)
+    lab.merge()
+    data.wait_until_running(lab)
+    lab.site.kubectl("label", "namespace", _TEAM, f"{labels.NO_BACKUP}=true")
+
+    data.back_up(lab.site, _WITHOUT_TEAM)
+    namespaces = {each["pod"]["namespace"] for each in _uploads(lab, "podvolumebackups", _WITHOUT_TEAM)}
+    namespaces |= {each["sourceNamespace"] for each in _uploads(lab, "datauploads", _WITHOUT_TEAM)}
+    check_equal("the namespaces with uploads", {names.NAMESPACE, "shop"}, namespaces)
+
+    velero.velero(lab.site.plane, "backup", "delete", _WITHOUT_TEAM, "--confirm")
+    lab.region["backup"]["namespaces"].remove(_MISSING)
+    del lab.region["existing"][f"Namespace {_MISSING}"]
+
+
 def _clean_up(lab: Lab) -> None:
     velero.velero(lab.site.plane, "backup", "delete", _BACKUP, "--confirm")
     _snapshot_class_file(lab).unlink()
@@ -145,5 +165,6 @@ STEPS = {
     "the replica store and a team have volumes without snapshots": _create_volumes,
     "the backup has a finished Job's volume, but no excluded or inline volume": _back_up,
     "the volumes are restored without the files that the replica store excludes": _restore,
+    "a backup completes although one namespace is excluded and another is missing": _back_up_without_the_team,
     "the region returns to its CSI volumes": _clean_up,
 }

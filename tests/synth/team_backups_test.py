@@ -219,48 +219,20 @@ def test_exclusions_follow_the_pinned_commit_even_in_a_shallow_clone(fleet):
 
 
 @pytest.mark.slow
-def test_namespace_that_the_pinned_commit_excludes_stays_unlisted_even_in_a_shallow_clone(fleet):
-    fleet.set_directory("shop", labeled(namespace("shop")), claim("shop"))
-    override(fleet, "app/shop", one=fleet.commit())
-    fleet.set_directory("shop", namespace("shop"), claim("shop"))
+def test_schedules_name_no_team_so_that_a_namespace_can_be_excluded_at_any_commit(fleet):
     fleet.commit()
-    assert scheduled(fleet) == set()
-
-    git(fleet.root, "clone", "--quiet", "--depth=1", fleet.root.as_uri(), "../clone")
-    clone = TeamFleet(root=fleet.root.parent / "clone")
-    assert novacron(clone, "synth").returncode == 0
-    assert scheduled(clone) == set()
-
-    override(fleet, "app/shop")
-    fleet.commit()
-    assert scheduled(fleet) == {"shop"}
-
-
-@pytest.mark.slow
-def test_excluded_namespace_is_refused_while_an_overridden_core_lists_it(fleet):
-    unlisted = fleet.commit()
-    fleet.set_directory("shop", namespace("shop"), claim("shop"))
+    edit(fleet, regions=[{"name": "one", "backup": {"namespaces": ["blog"]}}])
+    fleet.set_directory("teams", namespace("blog"), namespace("shop"), claim("shop"))
     listing = fleet.commit()
+    templates = [each["spec"]["template"] for each in generated(fleet, "Schedule.velero*")]
+    expected = [names.NAMESPACE, names.SYSTEM_NAMESPACE, "blo[g]", "sho[p]"]
+    assert [each["includedNamespaces"] for each in templates] == [expected] * 3
+    assert is_named(backup_risks(fleet), "backups-widened", "reach the bucket: blog, shop")
+
     override(fleet, "core", one=listing)
+    fleet.set_directory("teams", labeled(namespace("blog")), labeled(namespace("shop")), claim("shop"))
     fleet.commit()
-    git(fleet.root, "clone", "--quiet", "--depth=1", fleet.root.as_uri(), "../clone")
-
-    for each in (fleet, TeamFleet(root=fleet.root.parent / "clone")):
-        each.set_directory("shop", labeled(namespace("shop")), claim("shop"))
-        refusal = novacron(each, "synth")
-        assert refusal.returncode == 1
-        assert "an override keeps Schedules that list shop" in refusal.stdout
-
-    override(fleet, "core", one=unlisted)
-    excluding = fleet.commit()
-
-    override(fleet, "core", one=listing)
-    fleet.set_directory("shop", namespace("shop"), labeled(claim("shop")))
-    assert novacron(fleet, "synth").returncode == 0
-
-    layers = {"core": {"overrides": {"one": listing}}, "app/shop": {"overrides": {"one": excluding}}}
-    edit(fleet, argocd=fleet.read("fleet/lab.yaml")["argocd"] | {"layers": layers})
-    assert "Override app/shop with a commit without that label" in novacron(fleet, "synth").stdout
+    assert is_named(backup_risks(fleet), "backups-end", "no longer include these namespaces: shop")
 
 
 def override(fleet, layer, **commits):

@@ -193,7 +193,7 @@ def test_volumes_of_an_installed_chart_are_backed_up_unless_they_are_excluded(fl
     directory = fleet.root / "generated/lab/east/core/backup"
     schedules = [yaml.safe_load(file.read_text()) for file in directory.glob("Schedule*")]
     listed = {frozenset(each["spec"]["template"]["includedNamespaces"]) for each in schedules}
-    assert listed == {frozenset({"novacron", "novacron-system", "owned", "queue"})}
+    assert listed == {frozenset({"novacron", "novacron-system", "owne[d]", "queu[e]"})}
     (scope,) = directory.glob("ConfigMap*coverage.yaml")
     assert "queue" in parse_scope(yaml.safe_load(scope.read_text()))
 

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names, selectors
 from charts_py.contract.accessors import integer, mapping, mappings, string_map, text, texts, value_at
+from charts_py.contract.backup_coverage.namespace_patterns import listed_namespaces
 from charts_py.contract.cron import overdue_after
 
 BACKUP_UID_LABEL: Final = "velero.io/backup-uid"
@@ -110,7 +111,7 @@ class Selection:
     def of(cls, spec: object) -> Selection:
         resources = texts(spec, "includedResources") or texts(spec, "includedNamespaceScopedResources")
         return cls(
-            included=texts(spec, "includedNamespaces") or ["*"],
+            included=listed_namespaces(spec) or ["*"],
             excluded=texts(spec, "excludedNamespaces"),
             label_selectors=mappings(spec, "orLabelSelectors") or [mapping(spec, "labelSelector")],
             has_claims=not resources or any(each.lower() in _CLAIM_RESOURCES for each in resources),

@@ -16,6 +16,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.accessors import identify, mapping, text, texts
 from charts_py.contract.backup_coverage.declared import declared_claims
+from charts_py.contract.backup_coverage.namespace_patterns import listed_namespaces, to_pattern
 from charts_py.contract.backup_coverage.records import Selection, has_exclusion_label
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.region import Region
@@ -55,12 +56,11 @@ def with_volumes(region: Region, manifests: Sequence[Manifest]) -> set[str]:
     # The Secrets of these namespaces control the cluster, so only a declared volume justifies their upload.
     platform = {region.monitoring.namespace, names.ARGOCD_NAMESPACE, names.ISTIO_NAMESPACE}
     platform.update(chart.namespace for add_on in ADD_ONS for chart in add_on.charts)
-    excluded = {"", names.VELERO_NAMESPACE, names.DRILL_NAMESPACE, *excluded_by_label(manifests)}
+    excluded = {"", names.VELERO_NAMESPACE, names.DRILL_NAMESPACE, *_excluded_by_label(manifests)}
     return (certain | (possible - platform)) - excluded
 
 
-def excluded_by_label(manifests: Sequence[Manifest]) -> set[str]:
-    """Return the Namespaces with the exclusion label. Velero rejects a backup that lists one of them."""
+def _excluded_by_label(manifests: Sequence[Manifest]) -> set[str]:
     identities = filter(None, map(identify, filter(has_exclusion_label, manifests)))
     return {each.name for each in identities if qualified_kind(each) == "Namespace"}
 
@@ -91,26 +91,21 @@ def is_generated_schedule(manifest: Manifest) -> bool:
 def scheduled(manifests: Sequence[Manifest]) -> set[str]:
     """Return the namespaces that NovaCron's Schedules among these objects list."""
     schedules = filter(is_generated_schedule, manifests)
-    return {name for each in schedules for name in texts(each, "spec", "template", "includedNamespaces")}
+    return {name for each in schedules for name in listed_namespaces(mapping(each, "spec", "template"))}
 
 
 def including(namespaces: set[str], schedule: Manifest) -> Manifest:
-    """Return the Schedule with these namespaces, except those that a patch already includes or excludes."""
-    selection = Selection.of(mapping(schedule, "spec", "template"))
+    """Return the Schedule with these namespaces, except those that a patch already includes or excludes.
+
+    Each team's namespace becomes a pattern. NovaCron's own stay names, because no backup may lack them.
+    """
+    template = mapping(schedule, "spec", "template")
+    selection = Selection.of(template)
     added = sorted(each for each in namespaces if not selection.mentions(each))
-    if not added:
+    before = texts(template, "includedNamespaces")
+    own = (names.NAMESPACE, names.SYSTEM_NAMESPACE)
+    after = [each if each in own else to_pattern(each) for each in (*selection.included, *added)]
+    if after == (before or ["*"]):
         return schedule
-    change = {"spec": {"template": {"includedNamespaces": [*selection.included, *added]}}}
-    extended: Manifest = patched(schedule, change)
+    extended: Manifest = patched(schedule, {"spec": {"template": {"includedNamespaces": after}}})
     return extended
-
-
-def without(namespaces: set[str], schedule: Manifest) -> Manifest:
-    """Return the Schedule without these entries in its list of namespaces."""
-    listed = texts(schedule, "spec", "template", "includedNamespaces")
-    kept = [each for each in listed if each not in namespaces]
-    # An empty list would select every namespace.
-    if not kept or len(kept) == len(listed):
-        return schedule
-    reduced: Manifest = patched(schedule, {"spec": {"template": {"includedNamespaces": kept}}})
-    return reduced

@@ -11,6 +11,7 @@ from typing import Final
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, sequence, string_set, value_at
 from charts_py.contract.backup_coverage.declared import EXCLUDES_ANNOTATION, Exclusion, declared_claims
+from charts_py.contract.backup_coverage.namespace_patterns import to_name
 from charts_py.contract.backup_coverage.records import Selection
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, qualified_kind
@@ -240,7 +241,7 @@ def _no_longer_included(review: ObjectReview, suffix: str) -> set[str]:
     sides = review.old, review.new
     before, after = (string_set(side, "spec", "template", f"included{suffix}") or {"*"} for side in sides)
     was_excluded, is_excluded = (string_set(side, "spec", "template", f"excluded{suffix}") for side in sides)
-    dropped = set() if "*" in after else before - after
+    dropped = set() if "*" in after else set(map(to_name, before)) - set(map(to_name, after))
     names = {"all that are not listed" if name == "*" else name for name in dropped}
     return names | (is_excluded - was_excluded)
 

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import mapping, mappings, string_map, text, texts, walk
+from charts_py.contract.backup_coverage.namespace_patterns import listed_namespaces, to_name
 from charts_py.contract.cron import parse_cron
 from charts_py.contract.finding import Finding
 from charts_py.contract.labels import ADD_ON_NAMESPACES, APP, NO_BACKUP
@@ -39,8 +40,8 @@ def backup_namespace_missing(view: ClusterView) -> Iterator[Finding]:
 
     for owner, base, spec in backup_specs(view):
         derived = used if owner.name in names.BACKUP_SCHEDULES else ()
-        for field, name in walk(spec, f"{lists} hooks.resources[].{lists}", base):
-            if isinstance(name, str) and "*" not in name and name not in derived:
+        for field, entry in walk(spec, f"{lists} hooks.resources[].{lists}", base):
+            if isinstance(entry, str) and "*" not in entry and (name := to_name(entry)) not in derived:
                 yield from view.check_reference(owner, field, "Namespace", "", name)
 
 
@@ -173,5 +174,5 @@ def _hooks(view: ClusterView) -> Iterator[tuple[ObjectId, str, Mapping[str, Any]
 
 
 def _included_namespaces(spec: object) -> list[str] | None:
-    included = texts(spec, "includedNamespaces")
+    included = listed_namespaces(spec)
     return included if included and "*" not in included else None

@@ -22,8 +22,6 @@ from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.rule import RuleSeverity, rule, violation
 from charts_py.validation.checks.rules.backup import backup_specs, includes_namespace, includes_pvc
 
-LISTS_EXCLUDED_RULE: Final = "backup-lists-excluded-namespace"
-
 _DEFAULT_CLASS: Final = "storageclass.kubernetes.io/is-default-class"
 _LOCAL_PATH: Final = "rancher.io/local-path"
 _OPT_OUT: Final = f'label the PVC {NO_BACKUP}: "true"'
@@ -56,7 +54,7 @@ def backup_exclusion_ignored(view: ClusterView) -> Iterator[Finding]:
             yield violation(claim.owner, claim.field, problem, fix)
 
 
-@rule(LISTS_EXCLUDED_RULE, RuleSeverity.ERROR)
+@rule("backup-lists-excluded-namespace", RuleSeverity.ERROR)
 def backup_lists_excluded_namespace(view: ClusterView) -> Iterator[Finding]:
     """No Schedule lists a Namespace with Velero's exclusion label, for which Velero rejects a backup."""
     for identity, schedule in view.of_kinds("Schedule.velero.io"):
@@ -65,7 +63,7 @@ def backup_lists_excluded_namespace(view: ClusterView) -> Iterator[Finding]:
                 problem = (
                     f"Velero rejects every backup, because the Namespace {name} has the label {NO_BACKUP}"
                 )
-                fix = "remove the label, or remove the namespace from this list or from backup.namespaces"
+                fix = "remove the label, or remove the namespace from this list"
                 yield violation(identity, "spec.template.includedNamespaces", problem, fix, rejected=[name])
 
 
