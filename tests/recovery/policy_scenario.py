@@ -13,6 +13,7 @@ from tests.recovery.lab import Lab
 from tests.recovery.procedures import RUN, deploy
 
 _BACKUP = "policy"
+_UNLABELED = "unlabeled"
 _WITHOUT_TEAM = "without-team"
 _TEAM = "studio"
 _MISSING = "later"
@@ -30,6 +31,10 @@ _EXISTING = (f"Namespace {_TEAM}", *(f"StorageClass.storage.k8s.io {name}" for n
 
 def _snapshot_class_file(lab: Lab) -> Path:
     return lab.git.work / "fleet/manifests/production/snapshots.yaml"
+
+
+def _excluding_file(lab: Lab) -> Path:
+    return lab.git.work / "fleet/manifests/production/excluding.yaml"
 
 
 def _team_objects() -> list[Object]:
@@ -124,6 +129,37 @@ def _restore(lab: Lab) -> None:
     check_equal("the VM's files", [".kopiaignore", "latest"], restored)
 
 
+def _back_up_before_the_label_arrives(lab: Lab) -> None:
+    """Git excludes a StatefulSet's template, whose existing PVCs Kubernetes does not label."""
+    _, deployment = apps.manifests(f"{_TEAM}/db")
+    template = claims.manifest(f"{_TEAM}/data")
+    template["metadata"] = {"name": "data", "labels": {labels.NO_BACKUP: "true"}}
+    del deployment["spec"]["template"]["spec"]["volumes"]
+    spec = {**deployment["spec"], "replicas": 0, "volumeClaimTemplates": [template]}
+    _excluding_file(lab).write_text(yaml.safe_dump({**deployment, "kind": "StatefulSet", "spec": spec}))
+    lab.merge()
+    data.wait_until_running(lab)
+    copied, snapshotted = f"{_TEAM}/data-db-0", f"{_TEAM}/data-db-1"
+    apps.start(
+        lab, _TEAM, *apps.manifests(copied, "studio-local"), *apps.manifests(snapshotted, "studio-csi")
+    )
+
+    data.back_up(lab.site, _UNLABELED, phase="PartiallyFailed")
+    snapshots = [
+        each for each in _uploads(lab, "datauploads", _UNLABELED) if each["sourceNamespace"] == _TEAM
+    ]
+    check_equal("the team's snapshots", ["job"], [each["sourcePVC"] for each in snapshots])
+    selector = f"velero.io/backup-name={_UNLABELED}"
+    phases = {
+        each["spec"]["pod"]["name"].rsplit("-", 2)[0]: each["status"]["phase"]
+        for each in lab.site.kubectl.items("podvolumebackups", "-n", names.VELERO_NAMESPACE, "-l", selector)
+        if each["spec"]["pod"]["namespace"] == _TEAM
+    }
+    expected = {"annotated": "Completed", "local": "Completed", "data-db-0": "Failed"}
+    check_equal("the team's file system backups", expected, phases)
+    velero.velero(lab.site.plane, "backup", "delete", _UNLABELED, "--confirm")
+
+
 def _back_up_without_the_team(lab: Lab) -> None:
     """The Schedule still lists both namespaces, as it does while a freeze or an override holds `core`."""
     lab.region["existing"][f"Namespace {_MISSING}"] = "a team that has not synced yet"
@@ -145,6 +181,7 @@ def _back_up_without_the_team(lab: Lab) -> None:
 def _clean_up(lab: Lab) -> None:
     velero.velero(lab.site.plane, "backup", "delete", _BACKUP, "--confirm")
     _snapshot_class_file(lab).unlink()
+    _excluding_file(lab).unlink()
     lab.region["backup"]["namespaces"].remove(_TEAM)
     for key in _EXISTING:
         del lab.region["existing"][key]
@@ -165,6 +202,7 @@ STEPS = {
     "the replica store and a team have volumes without snapshots": _create_volumes,
     "the backup has a finished Job's volume, but no excluded or inline volume": _back_up,
     "the volumes are restored without the files that the replica store excludes": _restore,
+    "a volume that Git excludes stays out although its PVC has no label": _back_up_before_the_label_arrives,
     "a backup completes although one namespace is excluded and another is missing": _back_up_without_the_team,
     "the region returns to its CSI volumes": _clean_up,
 }
