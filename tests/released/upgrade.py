@@ -47,6 +47,9 @@ FOR_DATABASE_VOLUMES = ("StorageClass.storage.k8s.io novacron-postgresql",)
 FOR_REPLICA_REPAIR = ("novacron-postgresql-repair",)
 """The name of the admission policy that 4.0 adds to a region with PostgreSQL."""
 
+FOR_ISSUER = ("novacron-issuer",)
+"""The name of the admission policy that 4.0 adds to a region with a ClusterIssuer."""
+
 FOR_SECRET_STORE = ("novacron-secret-store",)
 """The name of the admission policy that 4.0 adds to a region with `secrets`."""
 
@@ -100,7 +103,7 @@ class Upgrade:
             is_policy = re.search(r"AdmissionPolicy.*-argocd(\.\d+)?$", verdict["object"])
             is_for_argocd = is_policy or verdict["object"] in {*OPTIONAL, FOR_GATES}
             added = FOR_VOLUME_BACKUPS + FOR_DATABASE_VOLUMES + FOR_SECRET_STORE + FOR_SIDECARS
-            added += FOR_PUBLIC_HOSTS + FOR_REPLICA_REPAIR
+            added += FOR_PUBLIC_HOSTS + FOR_REPLICA_REPAIR + FOR_ISSUER
             is_expected = is_for_argocd or verdict["object"].endswith(added)
             if not (is_expected and verdict["effect"] == "created"):
                 effects.add(verdict["effect"])
@@ -198,7 +201,7 @@ def without_announced_grants(project):
     """Remove the entries that let the core project sync the new objects, as the upgrade notes say."""
     spec = dict(project["spec"])
     cluster, namespaced = "clusterResourceWhitelist", "namespaceResourceWhitelist"
-    added = FOR_VOLUME_BACKUPS + FOR_SECRET_STORE + FOR_PUBLIC_HOSTS + FOR_REPLICA_REPAIR
+    added = FOR_VOLUME_BACKUPS + FOR_SECRET_STORE + FOR_PUBLIC_HOSTS + FOR_REPLICA_REPAIR + FOR_ISSUER
     spec[cluster] = [each for each in spec[cluster] if each.get("name") not in added]
     storage_class = {"group": "storage.k8s.io", "kind": "StorageClass", "name": "novacron-postgresql"}
     spec[cluster] = [each for each in spec[cluster] if each != storage_class]

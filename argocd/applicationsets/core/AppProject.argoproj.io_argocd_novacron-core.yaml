@@ -123,6 +123,9 @@ spec:
     name: novacron-drill
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
+    name: novacron-issuer
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicy
     name: novacron-postgresql-archive
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
@@ -166,6 +169,9 @@ spec:
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-drill
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicyBinding
+    name: novacron-issuer
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-postgresql-archive

@@ -93,17 +93,25 @@ def parse_identities(dns_names: Iterable[str]) -> frozenset[Identity]:
     return frozenset(Identity(match[2], match[1], cast(Role, match[3])) for match in name_matches)
 
 
+_RESERVED_SERVICES: Final = (
+    *(names.API, names.CONSENSUS_CLIENT, names.CONSENSUS_HEADLESS, names.DWCP, names.DWCP_GATEWAY),
+    *REDIS_SERVICES,
+    *(f"{service}-headless" for service in REDIS_SERVICES),
+)
+_IN_NAMESPACE: Final = f".{names.NAMESPACE}(.svc(.{CLUSTER_DOMAIN})?)?"
+
+RESERVED_NAME: Final = re.compile(
+    (
+        f"(.({'|'.join(get_args(Role))}).{names.API_GROUP}"
+        f"|(^|.)({'|'.join(_RESERVED_SERVICES)})({_IN_NAMESPACE})?"
+        f"|^[*]{_IN_NAMESPACE})$"
+    ).replace(".", "[.]")
+)
+"""Finds a DNS name that could pass for a component of the platform. CEL can use the same pattern."""
+
+
 def is_reserved(name: str) -> bool:
-    """Whether a certificate with this DNS name could pass for a component of the platform."""
-    if name.endswith(tuple(f".{role}.{names.API_GROUP}" for role in get_args(Role))):
-        return True
-    services = (
-        *(names.API, names.CONSENSUS_CLIENT, names.CONSENSUS_HEADLESS, names.DWCP, names.DWCP_GATEWAY),
-        *REDIS_SERVICES,
-        *(f"{service}-headless" for service in REDIS_SERVICES),
-    )
-    spellings = (each for service in services for each in service_dns_names(service, names.NAMESPACE))
-    return any(f".{name}".endswith(f".{spelling}") for spelling in spellings)
+    return RESERVED_NAME.search(name) is not None
 
 
 def agent_name(environment: str, region: str) -> str:

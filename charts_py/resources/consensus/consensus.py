@@ -14,7 +14,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
 from charts_py.contract.region import Region
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
-from charts_py.resources import certificates, pods, rbac, volumes
+from charts_py.resources import certificates, issuer_policy, pods, rbac, volumes
 from charts_py.resources.admission import match_writes, validating_policy
 from charts_py.resources.mesh.sidecar import in_mesh
 from charts_py.resources.monitoring import traces
@@ -56,6 +56,7 @@ def manifests(region: Region) -> list[Manifest]:
         *rbac.service_account_with_roles(
             names.CONSENSUS, {names.NAMESPACE: _BOOTSTRAP_RULES}, component=COMPONENT
         ),
+        *issuer_policy.manifests(region),
         *certificates.for_app(region, names.CONSENSUS, component=COMPONENT),
         _object("v1", "Service", names.CONSENSUS_HEADLESS, spec=headless),
         _object("v1", "Service", names.CONSENSUS_CLIENT, spec=client),

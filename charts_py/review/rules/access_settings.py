@@ -21,7 +21,7 @@ from charts_py.contract.workload_kinds import ROLLED_OUT
 from charts_py.resources.mesh import client_identity
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.entry_points import added_ranges, covers_every_address
-from charts_py.review.model import REGION, ObjectReview
+from charts_py.review.model import POLICY_BINDING, REGION, ObjectReview
 from charts_py.review.pod_index import PodIndex, deleted_pods, remaining_pods
 from charts_py.review.rule_registry import on_apply
 from charts_py.review.rules.applications import unreadable_risks
@@ -328,3 +328,18 @@ def _parse_json(source: str | None) -> Any:
         return json.loads(source or "")
     except ValueError:
         return None
+
+
+@on_apply
+def issuer_restricted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
+    """Synth rejects the fleet's own violations, but cannot see the objects that teams create elsewhere."""
+    if review.adds(POLICY_BINDING, names.ISSUER_POLICY) and any(
+        cluster.previous("Certificate.cert-manager.io")
+    ):
+        yield Finding(
+            RiskRule.ACCESS_REVOKED,
+            "teams can no longer get a CA or one of NovaCron's names from security.issuer, or send it their "
+            "own CertificateRequests",
+            "check their objects outside this fleet; see "
+            "docs/guides/certificates.md#share-the-issuer-with-teams",
+        )

@@ -134,6 +134,11 @@ backup-exclusion-ignored:
           metadata: {annotations: {backup.velero.io/backup-volumes-excludes: data}}
           spec: {containers: [], volumes: [{name: data, persistentVolumeClaim: {claimName: made-by-hand}}]}
 workload-selectors-overlap: [*web, [Deployment.apps shop/other, *workload]]
+certificate-name-taken:
+  - - StatefulSet.apps novacron/novacron-consensus
+    - spec: {template: {spec: {containers: [], volumes: [{name: tls, secret: {secretName: member}}]}}}
+  - [Certificate.cert-manager.io novacron/member, {spec: {secretName: member, issuerRef: &ca {kind: ClusterIssuer, name: ca}}}]
+  - [Certificate.cert-manager.io shop/web, {spec: {dnsNames: [novacron-api], issuerRef: *ca}}]
 consensus-client-unlisted:
   - - StatefulSet.apps novacron/novacron-consensus
     - spec: {template: {metadata: {labels: {app: etcd}}, spec: {containers: [{args: [--mesh-rights], env: [{name: NOVACRON_KEY_RIGHTS}]}]}}}

@@ -42,8 +42,14 @@ _OWN_KEY, _FOREIGN_KEY = f"{TEAM_NAMESPACE}/settings", "billing/settings"
 
 _ANNOUNCED: Final = {
     "traffic-denied": ["From now on, shop/web may write shop/"],
-    "access-revoked": ["SCAN", "API tokens", "External Secrets", "Gateway or VirtualService"],
-    "more-rights": ["list nodes, watch nodes"],
+    "access-revoked": [
+        "SCAN",
+        "API tokens",
+        "External Secrets",
+        "Gateway or VirtualService",
+        "security.issuer",
+    ],
+    "more-rights": ["list nodes, watch nodes", "novacron-postgresql"],
     "backups-widened": ["start to reach the bucket: shop"],
     "backups-end": ["public password"],
     "backups-out-of-sight": ["backup.crossRegion"],

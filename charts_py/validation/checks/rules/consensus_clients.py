@@ -1,4 +1,4 @@
-"""A rule that compares the clients that policies admit to etcd with those in `consensus.rights`.
+"""Rules that compare the clients that policies admit to etcd with those in `consensus.rights`.
 
 In a mesh, an AuthorizationPolicy admits a ServiceAccount, which is also the name in its entry. Otherwise, a
 NetworkPolicy admits pods, whose entries have a name from their certificates.
@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 
 from charts_py.contract import labels, names, selectors
 from charts_py.contract.access import flows, http_paths, ports
+from charts_py.contract.access.certificates import is_reserved
 from charts_py.contract.accessors import entries, mapping, mappings, text, texts, walk
 from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest, ObjectId
@@ -61,6 +62,36 @@ def consensus_client_unlisted(view: ClusterView) -> Iterator[Finding]:
             yield from _unlisted_accounts(view, members, listed)
         else:
             yield from _unlisted_certificates(view, members, listed)
+
+
+@rule("certificate-name-taken", RuleSeverity.DEFAULT_ERROR)
+def certificate_name_taken(view: ClusterView) -> Iterator[Finding]:
+    """A team's Certificate from etcd's issuer can pass neither for NovaCron nor for another team."""
+    for members in filter(is_consensus, view.pods):
+        issuers = {_issuer(identity, each) for identity, each in _mounted_certificates(view, members)}
+        listed = _listed_clients(members) or set()
+        holders: dict[str, str] = {}
+        for identity, certificate in view.of_kinds(_CERTIFICATE):
+            is_own = identity.namespace == members.namespace or identity.name == names.tls_secret(names.VMS)
+            if is_own or _issuer(identity, certificate) not in issuers:
+                continue
+            if mapping(certificate, "spec").get("isCA"):
+                problem = "a CA below etcd's issuer could sign any client's name"
+                yield violation(identity, "spec.isCA", problem, "use another issuer")
+            for field, entry in walk(certificate, "spec.dnsNames[]", ""):
+                name = text(entry).lower()
+                if is_reserved(name):
+                    yield violation(
+                        identity, field, f"{name} identifies a component of NovaCron", "use another name"
+                    )
+                elif name in listed and holders.setdefault(name, identity.namespace) != identity.namespace:
+                    problem = (
+                        f"the namespace {holders[name]} also has a certificate for {name}, so both get that "
+                        "name's etcd keys"
+                    )
+                    yield violation(
+                        identity, field, problem, "give each its own name and entry in consensus.rights"
+                    )
 
 
 def _listed_clients(members: PodTemplate) -> set[str] | None:

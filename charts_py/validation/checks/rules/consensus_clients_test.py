@@ -12,7 +12,10 @@ from charts_py.resources.consensus import consensus
 from charts_py.resources.mesh import mesh
 from charts_py.resources.network import clients, policies
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.rules.consensus_clients import consensus_client_unlisted
+from charts_py.validation.checks.rules.consensus_clients import (
+    certificate_name_taken,
+    consensus_client_unlisted,
+)
 
 LAB = Region(
     environment="lab", name="one", cluster="one", version="3.7.0", service_mesh=ServiceMesh(enabled=True)
@@ -137,3 +140,41 @@ def test_each_team_with_an_unknown_certificate_needs_its_own_entry():
 
 def test_plain_keys_need_no_entry():
     assert not without_mesh(plain_keys=True)
+
+
+def taken_names(*certificates):
+    """Check Certificates, each given as its namespace and spec, in a region that grants `shop.example`."""
+    region = replace(
+        LAB,
+        security=Security(certificates="cert-manager", issuer=Issuer(name="fleet")),
+        consensus=Consensus(rights=(KeyRight(name="shop.example"),)),
+    )
+    objects = consensus.manifests(region)
+    for number, (namespace, spec) in enumerate(certificates):
+        objects.append(
+            {
+                "apiVersion": "cert-manager.io/v1",
+                "kind": "Certificate",
+                "metadata": {"name": f"tls-{number}", "namespace": namespace},
+                "spec": {"issuerRef": {"kind": "ClusterIssuer", "name": "fleet"}, **spec},
+            }
+        )
+    view = ClusterView([(ObjectId.of(each), each) for each in objects])
+    return [(each.object.namespace, each.field) for each in certificate_name_taken.check(view)]
+
+
+def test_name_with_rights_belongs_to_one_namespace():
+    granted, other = {"dnsNames": ["shop.example"]}, {"dnsNames": ["localhost"]}
+    assert taken_names(("shop", granted), ("shop", granted), ("shop", other), ("blog", other)) == []
+    assert taken_names(("shop", granted), ("blog", {"dnsNames": ["SHOP.example"]})) == [
+        ("blog", "spec.dnsNames[0]")
+    ]
+
+
+def test_team_gets_no_identity_of_novacron_from_the_members_issuer():
+    member = {"dnsNames": ["web.shop", "one.lab.consensus.novacron.io"]}
+    assert taken_names(("shop", member), ("blog", {"isCA": True})) == [
+        ("shop", "spec.dnsNames[1]"),
+        ("blog", "spec.isCA"),
+    ]
+    assert taken_names(("shop", {**member, "issuerRef": {"kind": "ClusterIssuer", "name": "public"}})) == []
