@@ -6,7 +6,7 @@ import pytest
 
 from charts_py.contract.access.certificates import region_certificates, vm_sender_certificate
 from charts_py.contract.settings.platform import Issuer, Security
-from charts_py.contract.settings.vms import VmSelector
+from charts_py.contract.settings.vms import ProtectedVms, VmSelector
 from charts_py.resources import issuer_policy, rbac
 from tests.harness.apply import apply_crds
 from tests.harness.control_plane import start_control_plane, start_etcd
@@ -18,7 +18,7 @@ from tests.lab import lab
 pytestmark = pytest.mark.long(seconds=30)
 
 SECURITY = Security(certificates="cert-manager", issuer=Issuer(name="novacron-ca"))
-VMS = (VmSelector(select=VmSelector(namespace="machines"), to="two"),)
+VMS = (ProtectedVms(select=VmSelector(namespace="machines"), to="two"),)
 REGION = replace(lab(), security=SECURITY, vms=VMS)
 ISSUER = {"kind": "ClusterIssuer", "name": "novacron-ca"}
 MEMBER = region_certificates(REGION)[0].dns_names[0]
