@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, sequence, string_set, value_at
 from charts_py.contract.finding import Finding, Severity
+from charts_py.contract.grouping import group_by
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
 from charts_py.inputs.redactor import is_encrypted
 from charts_py.renderers.random_marks import PREVIOUS, RANDOM
@@ -40,6 +42,7 @@ _EVERYONE: Final = (
     "system:serviceaccounts",
 )
 _MAX_LISTED: Final = 5
+_MAX_NAMED: Final = 3
 _EXTERNAL_SECRET: Final = "ExternalSecret.external-secrets.io"
 
 _BUILT_IN_RBAC_NOTICE: Final = Finding(
@@ -66,7 +69,8 @@ def role_gains_permissions(review: ObjectReview) -> Iterator[Finding]:
     if gained:
         broad = [each for each in gained if _is_broad(each)]
         dangerous = [each for each in broad if not _is_for_named_secret(each)]
-        listed = list(dict.fromkeys(map(_describe_permission, (*dangerous, *broad, *gained))))
+        by_action = group_by(dict.fromkeys((*dangerous, *broad, *gained)), lambda each: each[:3])
+        listed = list(dict.fromkeys(map(_describe_permissions, by_action.values())))
         more = f" and {len(listed) - _MAX_LISTED} more" if len(listed) > _MAX_LISTED else ""
         risk = Finding(
             RiskRule.MORE_RIGHTS,
@@ -98,9 +102,13 @@ def _covers(granted: _Permission, requested: _Permission) -> bool:
     return all(pattern in ("*", value) for pattern, value in zip(granted, requested, strict=True))
 
 
-def _describe_permission(permission: _Permission) -> str:
-    group, resource, verb, name = permission
-    action = f"{verb} {resource}" if name == "*" else f"{verb} {resource} named {name}"
+def _describe_permissions(permissions: Sequence[_Permission]) -> str:
+    """Describe one action on several objects, so that their names do not crowd out another action."""
+    group, resource, verb, _ = permissions[0]
+    objects = [name for *_, name in permissions]
+    action = f"{verb} {resource}"
+    if "*" not in objects:
+        action += f" named {objects[0]}" if len(objects) == 1 else f" ({join_truncated(objects, _MAX_NAMED)})"
     if group == "*":
         return f"{action} in every API group"
     if resource == "*":

@@ -49,7 +49,7 @@ _ANNOUNCED: Final = {
         "Gateway or VirtualService",
         "security.issuer",
     ],
-    "more-rights": ["list nodes, watch nodes", "novacron-postgresql"],
+    "more-rights": ["list nodes, watch nodes", "get pods/log", "patch pods"],
     "backups-widened": ["start to reach the bucket: shop"],
     "backups-end": ["public password"],
     "backups-out-of-sight": ["backup.crossRegion"],
