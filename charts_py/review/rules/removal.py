@@ -134,13 +134,27 @@ _RISK_BY_KIND: Final[Mapping[str, Finding]] = {
 }
 
 
+def _guards_no_issuer(review: ObjectReview, cluster: ClusterChange) -> bool:
+    """Return whether this is the issuer's policy, in a region whose certificates no longer have an issuer."""
+    members = ObjectId(
+        group="cert-manager.io",
+        kind="Certificate",
+        namespace=names.NAMESPACE,
+        name=names.tls_secret(names.CONSENSUS),
+    )
+    is_policy = review.built_in and review.object.name == names.ISSUER_POLICY
+    return is_policy and members in map(ObjectId.of, cluster.deleted("Certificate.cert-manager.io"))
+
+
 @on_prune
 def needed_object_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     if ends_with_route(review, cluster):
         return
     risk = _stopped_workload(review) or _RISK_BY_KIND.get(qualified_kind(review.object))
     is_spent_policy = risk is _ADMISSION and (
-        is_for_recovery(review, review.old) or protects_no_host(review, cluster)
+        is_for_recovery(review, review.old)
+        or protects_no_host(review, cluster)
+        or _guards_no_issuer(review, cluster)
     )
     if risk and not is_spent_policy and not is_renamed_schedule(review) and not is_moved_archive(review):
         yield risk

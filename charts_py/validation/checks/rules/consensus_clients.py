@@ -68,30 +68,35 @@ def consensus_client_unlisted(view: ClusterView) -> Iterator[Finding]:
 def certificate_name_taken(view: ClusterView) -> Iterator[Finding]:
     """A team's Certificate from etcd's issuer can pass neither for NovaCron nor for another team."""
     for members in filter(is_consensus, view.pods):
-        issuers = {_issuer(identity, each) for identity, each in _mounted_certificates(view, members)}
         listed = _listed_clients(members) or set()
-        holders: dict[str, str] = {}
-        for identity, certificate in view.of_kinds(_CERTIFICATE):
-            is_own = identity.namespace == members.namespace or identity.name == names.tls_secret(names.VMS)
-            if is_own or _issuer(identity, certificate) not in issuers:
-                continue
+        holders: dict[str, dict[ObjectId, str]] = {}
+        for identity, certificate in _team_certificates(view, members):
             if mapping(certificate, "spec").get("isCA"):
                 problem = "a CA below etcd's issuer could sign any client's name"
                 yield violation(identity, "spec.isCA", problem, "use another issuer")
             for field, entry in walk(certificate, "spec.dnsNames[]", ""):
                 name = text(entry).lower()
                 if is_reserved(name):
-                    yield violation(
-                        identity, field, f"{name} identifies a component of NovaCron", "use another name"
-                    )
-                elif name in listed and holders.setdefault(name, identity.namespace) != identity.namespace:
-                    problem = (
-                        f"the namespace {holders[name]} also has a certificate for {name}, so both get that "
-                        "name's etcd keys"
-                    )
-                    yield violation(
-                        identity, field, problem, "give each its own name and entry in consensus.rights"
-                    )
+                    problem = f"{name} identifies a component of NovaCron"
+                    yield violation(identity, field, problem, "use another name")
+                elif name in listed:
+                    holders.setdefault(name, {})[identity] = field
+
+        for name, fields in holders.items():
+            for identity, field in fields.items():
+                if other := next((each for each in fields if each.namespace != identity.namespace), None):
+                    problem = f"{other} also has the name {name}, so both namespaces get its etcd keys"
+                    fix = "give each its own name and entry in consensus.rights"
+                    yield violation(identity, field, problem, fix)
+
+
+def _team_certificates(view: ClusterView, members: PodTemplate) -> Iterator[tuple[ObjectId, Manifest]]:
+    """Yield the Certificates from the members' issuer that are not NovaCron's."""
+    issuers = {_issuer(identity, each) for identity, each in _mounted_certificates(view, members)}
+    for identity, certificate in view.of_kinds(_CERTIFICATE):
+        is_own = identity.namespace == members.namespace or identity.name == names.tls_secret(names.VMS)
+        if not is_own and _issuer(identity, certificate) in issuers:
+            yield identity, certificate
 
 
 def _listed_clients(members: PodTemplate) -> set[str] | None:

@@ -166,9 +166,8 @@ def taken_names(*certificates):
 def test_name_with_rights_belongs_to_one_namespace():
     granted, other = {"dnsNames": ["shop.example"]}, {"dnsNames": ["localhost"]}
     assert taken_names(("shop", granted), ("shop", granted), ("shop", other), ("blog", other)) == []
-    assert taken_names(("shop", granted), ("blog", {"dnsNames": ["SHOP.example"]})) == [
-        ("blog", "spec.dnsNames[0]")
-    ]
+    reported = taken_names(("shop", granted), ("blog", {"dnsNames": ["SHOP.example"]}))
+    assert sorted(reported) == [("blog", "spec.dnsNames[0]"), ("shop", "spec.dnsNames[0]")]
 
 
 def test_team_gets_no_identity_of_novacron_from_the_members_issuer():
