@@ -49,6 +49,7 @@ _SETTINGS: Final = (
     (f"* */{names.PRODUCT}-access-*", "*", "access"),
     ("Schedule.velero.io *", "spec.schedule", "backup.schedules"),
     ("Schedule.velero.io *", "spec.template.ttl", "backup.schedules"),
+    ("Schedule.velero.io *", "spec.template.includedNamespaces*", "backup.namespaces"),
     ("*.velero.io *", "*", "backup"),
     (f"ConfigMap */{names.VOLUME_POLICY}", "*", "backup"),
     (f"* */{names.CONSENSUS_BACKUP}", "*", "backup"),

@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from charts_py.causes.app_edits import AppEdits, changed_words
 from charts_py.causes.app_sources import is_from_app, overlaps
+from charts_py.causes.backup_scope import changed_team_objects
 from charts_py.causes.changed_configurations import changed_configurations
 from charts_py.causes.fleet_versions import FleetVersions
 from charts_py.causes.manifest_causes import ManifestCauses
@@ -320,13 +321,16 @@ class Sources:
         return causes or self._app_edits.all_lines(in_app_directory=False)
 
     def _with_indirect_causes(self, verdicts: list[Verdict]) -> list[Verdict]:
-        """Pass causes on to the old object of a rename, and to workloads with a new checksum."""
+        """Pass causes on to the old object of a rename, to workloads with a new checksum, and to backups."""
         inherited: dict[int, list[Cause | str]] = {}
         for new, old in find_renames(verdicts).items():
             if verdicts[old].causes == (self._fallback,):
                 inherited[old] = list(verdicts[new].causes)
         for index, config in changed_configurations(verdicts):
             inherited.setdefault(index, []).extend(config.causes)
+        for index, team_object in changed_team_objects(verdicts):
+            if verdicts[index].causes == (UNKNOWN,):
+                inherited.setdefault(index, []).extend(team_object.causes)
         result = list(verdicts)
         for index, causes in inherited.items():
             own = [cause for cause in verdicts[index].causes if cause != self._fallback]

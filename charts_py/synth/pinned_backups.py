@@ -63,11 +63,9 @@ def with_pinned_namespaces(
         namespaces |= previous
         excluded |= exclusions.refused(recorded)
 
-    # The current objects can exclude a volume or a namespace that the pinned ones use.
-    namespaces |= team_namespaces.with_volumes(region, [*built.manifests, *older])
-
     replaced = {identity for layer in pinned for identity in layer.objects}
     running = [each for each in built.manifests if identify(each) not in replaced]
+    namespaces |= team_namespaces.with_volumes(region, [*running, *older])
     excluded |= exclusions.excluded_patterns([*running, *older])
 
     files, objects = dict(built.files), dict(built.objects)

@@ -230,9 +230,43 @@ def test_schedules_name_no_team_so_that_a_namespace_can_be_excluded_at_any_commi
     assert is_named(backup_risks(fleet), "backups-widened", "reach the bucket: blog, shop")
 
     override(fleet, "core", one=listing)
-    fleet.set_directory("teams", labeled(namespace("blog")), labeled(namespace("shop")), claim("shop"))
+    fleet.set_directory("teams", namespace("blog"), labeled(namespace("shop")), claim("shop"))
     fleet.commit()
     assert is_named(backup_risks(fleet), "backups-end", "no longer include these namespaces: shop")
+
+
+@pytest.mark.slow
+def test_listed_namespace_cannot_be_excluded_too(fleet):
+    edit(fleet, regions=[{"name": "one", "backup": {"namespaces": ["shop"]}}])
+    fleet.set_directory("shop", labeled(namespace("shop")), claim("shop"))
+    result = novacron(fleet, "synth")
+    assert result.returncode == 1
+    assert "the Namespace shop is listed for backups, but has the label" in result.stdout
+    assert "regions[0].backup.namespaces" in result.stdout
+
+
+@pytest.mark.slow
+def test_namespace_is_backed_up_until_its_label_passes_the_override(fleet):
+    fleet.set_directory("shop", namespace("shop"), claim("shop"))
+    override(fleet, "app/shop", one=fleet.commit())
+    fleet.set_directory("shop", labeled(namespace("shop")), claim("shop"))
+    fleet.commit()
+    assert scheduled(fleet) == {"shop"}
+
+    override(fleet, "app/shop")
+    fleet.commit()
+    assert scheduled(fleet) == set()
+
+
+@pytest.mark.slow
+def test_change_of_the_schedules_is_traced_to_the_teams_manifest(fleet):
+    fleet.set_directory("shop", namespace("shop"), claim("shop"))
+    fleet.commit()
+    fleet.set_directory("shop", labeled(namespace("shop")), claim("shop"))
+    assert novacron(fleet, "synth").returncode == 0
+    verdicts = json.loads(novacron(fleet, "diff", "--json").stdout)["verdicts"]
+    causes = {each["object"]: each["causes"] for each in verdicts}
+    assert causes["Schedule.velero.io velero/novacron-hourly-backup"] == causes["Namespace shop"] != []
 
 
 def override(fleet, layer, **commits):

@@ -6,13 +6,14 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract import names
-from charts_py.contract.accessors import mapping, string_map, text, texts
+from charts_py.contract.accessors import mapping, string_map, text, walk
 from charts_py.contract.backup_coverage.declared import (
     EXCLUDES_ANNOTATION,
     DeclaredClaim,
     Exclusion,
     declared_claims,
 )
+from charts_py.contract.backup_coverage.namespace_patterns import to_name
 from charts_py.contract.backup_coverage.records import has_exclusion_label
 from charts_py.contract.finding import Finding
 from charts_py.contract.labels import NO_BACKUP, RECOVERING
@@ -56,15 +57,14 @@ def backup_exclusion_ignored(view: ClusterView) -> Iterator[Finding]:
 
 @rule("backup-lists-excluded-namespace", RuleSeverity.ERROR)
 def backup_lists_excluded_namespace(view: ClusterView) -> Iterator[Finding]:
-    """No Schedule lists a Namespace with Velero's exclusion label, for which Velero rejects a backup."""
+    """No Schedule asks for a Namespace that has Velero's exclusion label."""
     for identity, schedule in view.of_kinds("Schedule.velero.io"):
-        for name in texts(schedule, "spec", "template", "includedNamespaces"):
+        for field, entry in walk(schedule, "spec.template.includedNamespaces[]", ""):
+            # Only in NovaCron's Schedules does a pattern stand for a name that the user has listed.
+            name = to_name(text(entry)) if identity.name in names.BACKUP_SCHEDULES else text(entry)
             if has_exclusion_label(view.get("Namespace", "", name)):
-                problem = (
-                    f"Velero rejects every backup, because the Namespace {name} has the label {NO_BACKUP}"
-                )
-                fix = "remove the label, or remove the namespace from this list"
-                yield violation(identity, "spec.template.includedNamespaces", problem, fix, rejected=[name])
+                problem = f"the Namespace {name} is listed for backups, but has the label {NO_BACKUP}"
+                yield violation(identity, field, problem, "remove the label, or the entry from the list")
 
 
 def _unlabeled_claims(view: ClusterView) -> list[DeclaredClaim]:
