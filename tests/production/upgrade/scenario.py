@@ -13,10 +13,13 @@ from typing import Final
 import yaml
 
 from charts_py.contract import names
+from charts_py.contract.access.certificates import Identity
 from charts_py.contract.version import VERSION
+from charts_py.resources import issuer_policy
 from tests.docs.doc_examples import examples
 from tests.docs.guide_examples import example
 from tests.harness.background import background
+from tests.harness.kubectl import Kubectl, Object, as_list
 from tests.harness.report import Report, check_contains, check_equal
 from tests.platform import cluster, database, guides, password_guide
 from tests.platform.database import Client, Writes
@@ -217,6 +220,23 @@ def _check_limits(load: Load) -> None:
     for method in ("GET", "DELETE"):
         check_contains("403", team.etcd_request(load.pod, method, _FOREIGN_KEY))
     check_contains("NOPERM", load.cache.command("scan", "0"))
+    _check_issuer(load.pod.kubectl)
+
+
+def _check_issuer(kubectl: Kubectl) -> None:
+    def certificate(dns_name: str) -> Object:
+        issuer = {"kind": "ClusterIssuer", "name": "novacron-ca"}
+        return {
+            "apiVersion": "cert-manager.io/v1",
+            "kind": "Certificate",
+            "metadata": {"name": "client", "namespace": TEAM_NAMESPACE},
+            "spec": {"secretName": "client", "dnsNames": [dns_name], "issuerRef": issuer},
+        }
+
+    as_member = as_list([certificate(Identity(ENVIRONMENT, REGION, "consensus").name)])
+    check_contains(issuer_policy.NAME_MESSAGE, kubectl.error_output("create", "-f", "-", stdin=as_member))
+    kubectl.apply([certificate("shop.example.com")])
+    kubectl("wait", "certificate/client", "-n", TEAM_NAMESPACE, "--for=condition=Ready", "--timeout=100s")
 
 
 def _follow_last_steps(platform: Platform) -> None:
