@@ -67,7 +67,8 @@ def _unscheduled(inventory: Inventory, claim: Claim) -> Cause:
         return Cause("the schedules' filters exclude it", f"change its labels or the filters, or {exclude}")
     return Cause(
         f"no schedule includes the namespace {claim.namespace}",
-        f"add {claim.namespace} to backup.namespaces, or {exclude}",
+        f"if the fleet has this volume, let core sync. Otherwise, add {claim.namespace} to "
+        f"backup.namespaces, or {exclude}",
     )
 
 
