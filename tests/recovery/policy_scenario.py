@@ -9,7 +9,7 @@ from charts_py.resources.volumes import VELERO_SNAPSHOT_CLASS
 from tests.harness.kubectl import Object
 from tests.harness.report import check_equal
 from tests.recovery import apps, claims, data, storage, velero
-from tests.recovery.lab import Lab
+from tests.recovery.lab import REGION, Lab
 from tests.recovery.procedures import RUN, deploy
 
 _BACKUP = "policy"
@@ -34,7 +34,7 @@ def _snapshot_class_file(lab: Lab) -> Path:
 
 
 def _excluding_file(lab: Lab) -> Path:
-    return lab.git.work / "fleet/manifests/production/excluding.yaml"
+    return lab.git.work / "fleet/manifests/production" / REGION / "excluding.yaml"
 
 
 def _team_objects() -> list[Object]:
@@ -136,6 +136,7 @@ def _back_up_before_the_label_arrives(lab: Lab) -> None:
     template["metadata"] = {"name": "data", "labels": {labels.NO_BACKUP: "true"}}
     del deployment["spec"]["template"]["spec"]["volumes"]
     spec = {**deployment["spec"], "replicas": 0, "volumeClaimTemplates": [template]}
+    _excluding_file(lab).parent.mkdir(exist_ok=True)
     _excluding_file(lab).write_text(yaml.safe_dump({**deployment, "kind": "StatefulSet", "spec": spec}))
     lab.merge()
     data.wait_until_running(lab)
