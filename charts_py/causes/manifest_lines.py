@@ -1,4 +1,7 @@
-"""Find the lines of a user's manifest file that differ from an earlier version of the file."""
+"""Find the lines of a user's manifest file that differ from an earlier version of the file.
+
+The number of a removed line refers to the old file.
+"""
 
 from __future__ import annotations
 

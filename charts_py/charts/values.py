@@ -2,6 +2,10 @@
 
 jsii rounds large integers and drops `None` before NovaCron's JavaScript code sees them, so they are escaped
 here. `_jsii/src/values.ts` restores them.
+
+NovaCron patches cdk8s so that `JsonPatch`, `Include`, `Helm` and `Manifests` preserve large integers, empty
+lists and `null`. In a plain `cdk8s.App`, create a NovaCron construct before the first `Include` or `Helm` to
+get this behavior.
 """
 
 from __future__ import annotations

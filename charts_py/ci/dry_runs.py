@@ -1,4 +1,7 @@
-"""Send a pull request's manifests to the clusters as a server-side dry run."""
+"""Send a pull request's manifests to the clusters as a server-side dry run.
+
+The workflow skips a region that the pull request adds, because it reads the fleet files of the base branch.
+"""
 
 from __future__ import annotations
 

@@ -5,6 +5,8 @@ docs/reference/node-agent.md lists the routes with their handlers' docstrings.
 Responses are JSON, except for metrics, event streams and downloads. An error is `{"error": ..., "allowed":
 ...}`. Requests that change anything must pass `admin_access`, and only files in the data directory can be
 sent. Request bodies and event streams have size, count and time limits.
+
+Requests that require authorization are never accepted from a web page.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Serialize VMs, recovery points, failovers and drill results as JSON objects for the admin API."""
+"""Serialize VMs, recovery points, failovers and drill results as JSON objects for the admin API.
+
+After a restart, a large replica store needs a few minutes to read the older recovery points. Meanwhile,
+`unchecked_points` counts them, and `verified` and `retention` are null. A failover to the latest recovery
+points does not wait for this.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Decide which repository URLs refer to this repository. No I/O."""
+"""Decide which repository URLs refer to this repository. No I/O.
+
+A source is in this repository if its `repoURL` has the owner and the name of a Git remote.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Collect the records of a cluster, one object at a time, so that a reader can discard each page."""
+"""Collect the records of a cluster, one object at a time, so that a reader can discard each page.
+
+A backup ends as `PartiallyFailed` if a pod refers to a missing PVC.
+"""
 
 from __future__ import annotations
 

@@ -11,6 +11,9 @@ minute. It rolls the version back if a check fails twice, or three times for `st
 `error-rate` counts the API's own 5xx errors. `store-error-rate` counts the requests that find the replica
 store or etcd unavailable, although both are up. `gateway-error-rate` counts the gateway's 5xx responses, and
 requires `serviceMesh.enabled` and `api.host`.
+
+An outage that both versions share does not fail a canary. With `blueGreen`, only an outage of the replica
+store or etcd is excused.
 """
 
 from __future__ import annotations

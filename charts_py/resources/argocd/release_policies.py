@@ -7,6 +7,8 @@ the first wait for an environment needs an approval, which `novacron approve` gi
 
 An approval is the annotation `novacron.io/approved` on a live Application, as `CURRENT..NEW`. `CURRENT` is a
 release ID, a commit or branch if the Application has no ID, or empty before the first deployment.
+
+On Kubernetes 1.35 or older, each layer needs one approval when it starts to wait for an environment.
 """
 
 from __future__ import annotations

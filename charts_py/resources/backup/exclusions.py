@@ -6,6 +6,8 @@ therefore refuse the snapshot and the file system backup. Velero requests neithe
 
 The policies' variable `excluded` is a JSON list of regular expressions. Only a shallow clone reads it back,
 for the commit of an override. Without it, a volume that only that commit excludes needs its label.
+
+The policies cannot stop a cloud plugin's snapshot of an in-tree disk.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Generate a region's Istio objects for mutual TLS, authorization and telemetry, if the mesh is enabled."""
+"""Generate a region's Istio objects for mutual TLS, authorization and telemetry, if the mesh is enabled.
+
+The sidecars log only responses with a code of 400 or higher.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,8 @@
 Each alert checks a long window, so that one bad minute does not fire it, and a short window, so that it
 resolves soon after the problem ends (Google SRE Workbook, chapter 5). The alerts are warnings, because
 complete outages have their own critical alerts.
+
+API errors that are caused by an unavailable replica store do not count against the API's error budget.
 """
 
 from __future__ import annotations

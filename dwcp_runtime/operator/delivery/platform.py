@@ -1,6 +1,8 @@
 """Reconcile one NovaCronCluster (a platform): set the desired state of each region and write the status.
 
 This module schedules upgrades, scale-downs and removals across regions. `region_delivery` carries them out.
+
+The deletion of a NovaCronCluster waits at most ten minutes for an unreachable region.
 """
 
 from __future__ import annotations

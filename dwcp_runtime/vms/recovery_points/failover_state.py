@@ -13,6 +13,8 @@ IDs, which prove that it descends from the current side.
 
 Without `starts.json` and the failover IDs, a committed failover stays in effect, and every recovery point
 that arrives later counts as diverged.
+
+A region cannot identify the right instance of a VM that was failed over to two different places.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Decide how disks are attached on a target hypervisor, and report what it cannot reproduce. No I/O."""
+"""Decide how disks are attached on a target hypervisor, and report what it cannot reproduce. No I/O.
+
+A disk loses a serial number that is too long for the target.
+"""
 
 from __future__ import annotations
 
