@@ -175,4 +175,3 @@ nav:
   - Development:
       - development/code-layout.md
       - development/storage-formats.md
-      - development/dependencies.md
