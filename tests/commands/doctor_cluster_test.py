@@ -246,7 +246,7 @@ def run_policy_probe(kubeconfig: Path) -> tuple[int, dict[str, Any]]:
 def test_doctor_creates_no_objects_without_the_probe_option(cluster: FakeCluster, kubeconfig: Path) -> None:
     result = doctor(kubeconfig, "eu-west-1")
     (line,) = [each for each in result.stdout.splitlines() if "network policies" in each]
-    assert line.startswith("unknown network policies")
+    assert line.split()[:3] == ["unknown", "network", "policies"]
     assert "MISSING" not in result.stdout
     assert f"add {OPTION}" in line
     assert (result.returncode, cluster.created_paths) == (0, [])
