@@ -93,6 +93,11 @@ class RiskRule(StrEnum):
         WARNING,
         "A PodDisruptionBudget is removed or allows all pods to be evicted.",
     )
+    CA_REPLACED = (
+        "ca-replaced",
+        WARNING,
+        "The certificates of etcd, the API and DWCP get another issuer, whose CA their peers may not trust.",
+    )
     CAPACITY_REDUCED = (
         "capacity-reduced",
         WARNING,
