@@ -105,6 +105,11 @@ def add_region(journey: Journey) -> None:
 
     members = journey.clusters[SECOND_REGION].get("statefulset", names.CONSENSUS, "-n", names.NAMESPACE)
     check_equal("the second region has ready etcd pods", True, members["status"]["readyReplicas"] > 0)
+    first, second = (
+        journey.clusters[name].get("secret", names.API_TOKENS, "-n", names.NAMESPACE)["data"]
+        for name in (REGION, SECOND_REGION)
+    )
+    check_equal("the second region's tokens, without the revoked one", first, second)
 
 
 def _start_second_cluster(journey: Journey) -> None:
@@ -128,7 +133,6 @@ def paste_alert_command(journey: Journey) -> None:
 
     revoke = json.dumps({"data": {"visitor": None}})
     journey.kubectl("patch", "secret", names.API_TOKENS, "-n", names.NAMESPACE, "-p", revoke)
-    (journey.lab.directory / "keys/tokens/visitor").unlink()
 
 
 def _token_alert() -> Object | None:
