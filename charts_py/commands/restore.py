@@ -180,7 +180,8 @@ def _add_source_arguments(command: argparse.ArgumentParser) -> None:
     command.add_argument(
         "--backup",
         metavar="NAME",
-        help="the backup to restore (default: the newest complete backup of the data that was lost)",
+        help="the backup to restore (default: the newest complete backup of the data that was lost). "
+        "Required with --after data, --namespace and --volume",
     )
     command.add_argument(
         "--into", metavar="REGION", help="instead of --after: replace the etcd keys of this other region"

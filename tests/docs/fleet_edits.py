@@ -80,7 +80,7 @@ def and_back(page: str, fleet: Fleet, *excerpts: str, printed_waivers: str = "")
 
 
 def procedures() -> dict[str, Procedure]:
-    plain = edited(yaml.safe_load(ONE_REGION), shown("guides/certificates", "cert-manager"))
+    plain = edited(yaml.safe_load(ONE_REGION), shown("guides/certificates", "certificates: cert-manager"))
     return {**_databases(plain), **_regions(plain), **_reverts(plain), **_features(plain), **_teams(plain)}
 
 
@@ -206,7 +206,9 @@ def _features(plain: Fleet) -> dict[str, Procedure]:
             "managed: false",
         ),
         "backups": follow("guides/backups", edited(plain, _HAS_SHOP), "crossRegion", "drill:"),
-        "certificates": follow("guides/certificates", yaml.safe_load(ONE_REGION), "cert-manager"),
+        "certificates": follow(
+            "guides/certificates", yaml.safe_load(ONE_REGION), "certificates: cert-manager"
+        ),
         "cluster-autoscaler": follow("guides/nodes", plain, "autoscaler: cluster-autoscaler", "sparePods"),
         "customize": follow("guides/fleet-configuration", plain, "cost-centre", "$patch"),
         "existing": follow(

@@ -24,7 +24,6 @@ PAGES: Final = (
 NEEDS: Final = {
     "$CLUSTER port-forward": "a cluster",
     "$CLUSTER exec": "a cluster",
-    "$CLUSTER scale": "a cluster",
     "$CLUSTER rollout restart": "a cluster",
     "$CLUSTER patch": "a cluster",
     "--from-file=tokens": "a cluster; a test below runs it without one",
