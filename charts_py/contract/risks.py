@@ -107,7 +107,8 @@ class RiskRule(StrEnum):
     COMMIT_DURABILITY_CHANGED = (
         "commit-durability-changed",
         DANGER,
-        "PostgreSQL starts to confirm commits that no replica has. If it stops doing so, this is a warning.",
+        "PostgreSQL starts to confirm commits that a failover or a crash can lose. If it starts to wait for "
+        "replicas, this is a warning.",
     )
     CONNECTION_BLOCKED = (
         "connection-blocked",
@@ -350,6 +351,11 @@ class RiskRule(StrEnum):
     SAME_BUILD = "same-build", WARNING, "A container image gets a new tag but keeps its old digest."
     SCALED_TO_ZERO = "scaled-to-zero", DANGER, "A workload is scaled to zero, suspended or hibernated."
     SECRET_IN_GIT = "secret-in-git", DANGER, "A Secret's values are committed to Git unencrypted."
+    SECRET_SOURCE_CHANGED = (
+        "secret-source-changed",
+        WARNING,
+        "An existing Secret gets its values from another entry or another secret store.",
+    )
     SERVICE_EXPOSED = (
         "service-exposed",
         DANGER,
@@ -372,6 +378,7 @@ class RiskRule(StrEnum):
         DANGER,
         "Backups lose the hook that makes a volume consistent before its snapshot.",
     )
+    STANDBY_PROMOTED = "standby-promoted", WARNING, "A PostgreSQL standby starts to accept writes."
     SYNC_DEADLOCK = (
         "sync-deadlock",
         DANGER,

@@ -1,4 +1,4 @@
-"""Risks of changing the size, the durability or the major version of a CloudNativePG Cluster."""
+"""Risks of changing the size, the durability, the role or the major version of a CloudNativePG Cluster."""
 
 from __future__ import annotations
 
@@ -18,6 +18,10 @@ from charts_py.review.postgresql import MajorChange, archive_of, is_rebuilt, maj
 from charts_py.review.rule_registry import on_apply
 
 _DEBIAN_RELEASE: Final = re.compile(r"bullseye|bookworm|trixie|forky")
+_OFF: Final = ("off", "false", "no", "0")
+_CRASH_PROTECTION: Final = ("fsync", "full_page_writes", "synchronous_commit")
+"""The parameters without which a crash loses confirmed commits. All are on by default."""
+
 _FOLLOW_GUIDE: Final = "follow docs/guides/upgrade-and-rollback.md#upgrade-postgresql"
 
 
@@ -47,11 +51,17 @@ def postgresql_durability_changed(review: ObjectReview) -> Iterator[Finding]:
         return
 
     old, new = _required_replicas(review.old), _required_replicas(review.new)
-    if old and not new:
+    if turned_off := sorted(_protection(review.old) - _protection(review.new)):
+        yield Finding(
+            RiskRule.COMMIT_DURABILITY_CHANGED,
+            f"without {' and '.join(turned_off)}, a crash of PostgreSQL's node can lose confirmed commits",
+            "keep the default, on",
+        )
+    elif old and not new:
         yield Finding(
             RiskRule.COMMIT_DURABILITY_CHANGED,
             "PostgreSQL can confirm a commit that no replica has, so the loss of one disk can lose it",
-            "keep synchronous replication with dataDurability: required",
+            "keep synchronous replication with dataDurability: required and synchronous_commit: on",
         )
     elif new and not old:
         yield Finding(
@@ -62,6 +72,28 @@ def postgresql_durability_changed(review: ObjectReview) -> Iterator[Finding]:
         )
 
 
+@on_apply
+def postgresql_standby_promoted(review: ObjectReview) -> Iterator[Finding]:
+    """Git does not show whether the source is down, and a failover must not need a waiver."""
+    if review.is_a(POSTGRESQL) and review.updated and review.turns_off("spec.replica.enabled"):
+        source = text(review.old, "spec", "replica", "source")
+        yield Finding(
+            RiskRule.STANDBY_PROMOTED,
+            f"the standby stops replicating {source} for good, and accepts writes",
+            f"make sure that {source} accepts no more writes, or the two databases diverge",
+        )
+
+
+def _parameter(cluster: Manifest | None, name: str) -> str:
+    """PostgreSQL ignores the case of names and of these values."""
+    parameters = mapping(cluster, "spec", "postgresql", "parameters")
+    return next((str(value).lower() for key, value in parameters.items() if key.lower() == name), "on")
+
+
+def _protection(cluster: Manifest | None) -> set[str]:
+    return {name for name in _CRASH_PROTECTION if _parameter(cluster, name) not in _OFF}
+
+
 def _instances(cluster: Manifest | None) -> int:
     return integer(cluster, "spec", "instances", default=1)
 
@@ -69,7 +101,11 @@ def _instances(cluster: Manifest | None) -> int:
 def _required_replicas(cluster: Manifest | None) -> int:
     """Return the number of replicas without which no commit is confirmed."""
     settings = mapping(cluster, "spec", "postgresql", "synchronous")
-    return 0 if settings.get("dataDurability") == "preferred" else integer(settings, "number", default=0)
+    if settings.get("dataDurability") == "preferred":
+        return 0
+    if _parameter(cluster, "synchronous_commit") in ("local", *_OFF):
+        return 0
+    return integer(settings, "number", default=0)
 
 
 def _zone_loss_blocks_writes(cluster: Manifest | None) -> bool:

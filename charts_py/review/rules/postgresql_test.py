@@ -7,7 +7,7 @@ from charts_py.fleet.check import check_document
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.resources.postgresql import postgresql
 from charts_py.review.model import Effect
-from tests.fakes.reviewed_change import manifest, ratings, verdicts
+from tests.fakes.reviewed_change import manifest, ratings, risks, verdicts
 
 FLEET = """
 environment: lab
@@ -101,3 +101,33 @@ def test_upgrade_from_3_7_on_a_cloud_names_its_consequences_and_is_not_refused(r
     assert ratings(*change) == {expected, "warning setting-not-applied", "warning commit-durability-changed"}
     assert "danger commit-durability-changed" in ratings(*reversed(change))
     assert verdicts(*change)[0].effect is not Effect.REFUSED
+
+
+@pytest.mark.parametrize(
+    ("configuration", "expected"),
+    [
+        ("synchronous_commit: local", "a commit that no replica has"),
+        ("synchronous_commit: 'off'", "without synchronous_commit, a crash"),
+        ("fsync: false, full_page_writes: 'off'", "without fsync and full_page_writes, a crash"),
+    ],
+)
+def test_parameter_that_can_lose_commits_is_a_danger(configuration, expected):
+    change = generated("18.1"), generated(f"18.1, configuration: {{{configuration}}}")
+    assert ratings(*change) == {"danger commit-durability-changed"}
+    assert expected in risks(*change)[0].problem
+    assert "danger commit-durability-changed" not in ratings(*reversed(change))
+
+
+def test_parameter_that_still_waits_for_the_replicas_is_no_risk():
+    assert not ratings(
+        generated("18.1"), generated("18.1, configuration: {synchronous_commit: remote_apply}")
+    )
+
+
+@pytest.mark.parametrize("standby", ["replicaOf: null, promotedFrom: one", "replicaOf: null"])
+def test_standby_that_starts_to_accept_writes_is_a_warning(standby):
+    fleet = (FLEET % ("18.1", "")).replace("replicaOf: one, ", standby)
+    region = check_document(read_yaml(fleet.encode(), "lab.yaml"), "lab").environment.regions[1]
+    after = {f"{region.path}/core": postgresql.manifests(region)}
+    assert "warning standby-promoted" in ratings(generated("18.1", 1), after)
+    assert "warning standby-promoted" not in ratings(after, generated("18.1", 1))

@@ -9,6 +9,7 @@ from charts_py.contract import names
 from charts_py.contract.accessors import integer, mapping, sequence, value_at
 from charts_py.contract.finding import Finding
 from charts_py.contract.risks import RiskRule
+from charts_py.contract.schema.quantity import is_smaller
 from charts_py.review.model import REGION, ObjectReview
 from charts_py.review.rule_registry import on_apply, on_leave, on_prune
 lazy from charts_py.contract.settings.dwcp import quorum
@@ -84,6 +85,19 @@ def etcd_fault_tolerance_reduced(review: ObjectReview) -> Iterator[Finding]:
         )
     if review.is_a("PodDisruptionBudget.policy") and review.updated:
         yield from _quorum(review)
+
+
+@on_apply
+def etcd_quota_lowered(review: ObjectReview) -> Iterator[Finding]:
+    if not review.is_a(REGION):
+        return
+    old, new = review.old_and_new("spec.consensus.storeLimit")
+    if is_smaller(new, old):
+        yield Finding(
+            RiskRule.CAPACITY_REDUCED,
+            f"etcd's quota drops from {old} to {new}, and a larger database rejects writes",
+            "check the size of the database first",
+        )
 
 
 @on_prune
