@@ -157,7 +157,7 @@ def page(schemas: Path) -> str:
         "the components, or [let Argo CD install most of them](../guides/add-ons.md). Your cloud provider "
         "may already supply those marked with †.\n\n"
         "Each version is the release whose CRDs NovaCron validates against. For external-dns and a few "
-        "others, the add-on [installs an older release](../reference/add-ons.md#chart-versions).\n\n"
+        "others, the add-on [installs an older release](../reference/support-matrix.md).\n\n"
         f"{components}\n## Objects that must already exist\n\n"
         "The generated manifests refer to these objects when the corresponding feature is enabled. A name "
         "such as `security.issuer.name` stands for the value of that fleet file setting. An object with pod "
