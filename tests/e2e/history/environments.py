@@ -61,8 +61,6 @@ _STATUS_SECONDS: Final = 4
 _BUSY_SOAK_SECONDS: Final = 20
 _BUSY_MERGE_SECONDS: Final = 6
 """The time between two merges of a busy repository. A soak that each of them restarted would never end."""
-_BUSY_ROLLOUT_SECONDS: Final = _ROLLOUT_SECONDS + _BUSY_SOAK_SECONDS + 2 * 60
-"""With Argo CD's real backoff, staging and production can each wait a minute for their next attempt."""
 _SUPERSEDED: Final = ("nothing was approved", "no change of")
 """What `approve` says if Argo CD has seen another commit since `status`."""
 
@@ -191,9 +189,7 @@ class _Run:
             return self._all_run_head(places(team, NEEDS_APPROVAL))
 
         approvals = self.invariants.counts["approvals"]
-        self._wait(
-            "production runs the release", has_arrived, approved_teams=[team], seconds=_BUSY_ROLLOUT_SECONDS
-        )
+        self._wait("production runs the release", has_arrived, approved_teams=[team])
         if self.invariants.counts["approvals"] != approvals + 1:
             raise CheckError("the release did not need exactly one approval")
         if merges < 2:
