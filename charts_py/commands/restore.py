@@ -181,7 +181,7 @@ def _add_source_arguments(command: argparse.ArgumentParser) -> None:
         "--backup",
         metavar="NAME",
         help="the backup to restore (default: the newest complete backup of the data that was lost). "
-        "Required with --after data, --namespace and --volume",
+        "Required to restore corrupt data, or with --namespace or --volume",
     )
     command.add_argument(
         "--into", metavar="REGION", help="instead of --after: replace the etcd keys of this other region"

@@ -17,7 +17,16 @@ from charts_py.inputs.redactor import is_encrypted
 from charts_py.renderers.random_marks import PREVIOUS, RANDOM
 from charts_py.resources.credentials.accounts import is_account_rbac
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import BINDINGS, POLICY_BINDING, POSTGRESQL, PROJECT, REDIS, ROLES, ObjectReview
+from charts_py.review.model import (
+    BINDINGS,
+    EXTERNAL_SECRET,
+    POLICY_BINDING,
+    POSTGRESQL,
+    PROJECT,
+    REDIS,
+    ROLES,
+    ObjectReview,
+)
 from charts_py.review.rule_registry import on_apply
 lazy from charts_py.validation.checks.rules.credentials import level_of_values, plain_values
 
@@ -43,7 +52,6 @@ _EVERYONE: Final = (
 )
 _MAX_LISTED: Final = 5
 _MAX_NAMED: Final = 3
-_EXTERNAL_SECRET: Final = "ExternalSecret.external-secrets.io"
 
 _BUILT_IN_RBAC_NOTICE: Final = Finding(
     RiskRule.MORE_RIGHTS,
@@ -291,7 +299,7 @@ def redis_user_commands_changed(review: ObjectReview) -> Iterator[Finding]:
 
 @on_apply
 def api_tokens_follow_an_empty_entry(review: ObjectReview) -> Iterator[Finding]:
-    is_token_list = review.is_a(_EXTERNAL_SECRET) and review.object.name == names.API_TOKENS
+    is_token_list = review.is_a(EXTERNAL_SECRET) and review.object.name == names.API_TOKENS
     if not (is_token_list and review.updated):
         return
     old, new = review.old_and_new("spec.target.deletionPolicy")
@@ -313,7 +321,7 @@ def api_tokens_follow_an_empty_entry(review: ObjectReview) -> Iterator[Finding]:
 @on_apply
 def secret_store_limited(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """Synth rejects the fleet's own violations, but cannot see the objects that teams create elsewhere."""
-    if review.adds(POLICY_BINDING, names.SECRET_STORE_POLICY) and any(cluster.previous(_EXTERNAL_SECRET)):
+    if review.adds(POLICY_BINDING, names.SECRET_STORE_POLICY) and any(cluster.previous(EXTERNAL_SECRET)):
         yield Finding(
             RiskRule.ACCESS_REVOKED,
             "teams can no longer create or change objects of External Secrets that reach other entries than "

@@ -14,7 +14,7 @@ from charts_py.contract.risks import RiskRule
 from charts_py.contract.schema.quantity import is_smaller
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.images import find_images
-from charts_py.review.model import APPLICATION, CRD, REDIS, ObjectReview
+from charts_py.review.model import APPLICATION, CRD, EXTERNAL_SECRET, REDIS, ObjectReview
 from charts_py.review.rule_registry import on_apply
 
 _STATEFUL_SET: Final = "StatefulSet.apps"
@@ -208,7 +208,7 @@ def prometheus_gets_more_volumes(review: ObjectReview) -> Iterator[Finding]:
 @on_apply
 def api_tokens_overwritten(review: ObjectReview, cluster: ClusterChange) -> Iterator[Finding]:
     """Yield a risk if a running region starts to read its API tokens from a secret store."""
-    is_added = review.old is None and review.is_a("ExternalSecret.external-secrets.io")
+    is_added = review.old is None and review.is_a(EXTERNAL_SECRET)
     if not is_added or review.object.name != names.API_TOKENS:
         return
     for namespace in cluster.changed("Namespace"):

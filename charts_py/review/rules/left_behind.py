@@ -11,7 +11,15 @@ from charts_py.contract.deletion_protection import holds_data
 from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.risks import RiskRule
 from charts_py.review.entry_points import EXTERNAL_SERVICE_TYPES
-from charts_py.review.model import APPLICATIONS, BINDINGS, POSTGRESQL, ROLES, ObjectReview
+from charts_py.review.model import (
+    APPLICATIONS,
+    BINDINGS,
+    EXTERNAL_SECRET,
+    POSTGRESQL,
+    ROLES,
+    SECRET_STORES,
+    ObjectReview,
+)
 from charts_py.review.rule_registry import on_leave
 from charts_py.review.rules import access, hosts, removal
 
@@ -70,9 +78,9 @@ def _other_grant(review: ObjectReview) -> str:
     if review.is_a("AuthorizationPolicy.security.istio.io"):
         is_allow = value_at(review.old, "spec", "action") in (None, "ALLOW")
         return "it still allows its traffic" if is_allow and sequence(review.old, "spec", "rules") else ""
-    if review.is_a(*(f"{kind}.external-secrets.io" for kind in ("ClusterSecretStore", "SecretStore"))):
+    if review.is_a(*SECRET_STORES):
         return "the cluster can still read secrets through it"
-    if review.is_a("Secret", "ExternalSecret.external-secrets.io"):
+    if review.is_a("Secret", EXTERNAL_SECRET):
         return "its credentials stay in the cluster"
     if review.is_a(*ROLES) and not review.no_longer_synced:
         return "any binding to this role still grants its permissions"

@@ -51,11 +51,11 @@ def postgresql_durability_changed(review: ObjectReview) -> Iterator[Finding]:
         return
 
     old, new = _required_replicas(review.old), _required_replicas(review.new)
-    if turned_off := sorted(_protection(review.old) - _protection(review.new)):
+    if turned_off := sorted(_enabled_protections(review.old) - _enabled_protections(review.new)):
         yield Finding(
             RiskRule.COMMIT_DURABILITY_CHANGED,
             f"without {' and '.join(turned_off)}, a crash of PostgreSQL's node can lose confirmed commits",
-            "keep the default, on",
+            "leave these PostgreSQL parameters on",
         )
     elif old and not new:
         yield Finding(
@@ -79,8 +79,8 @@ def postgresql_standby_promoted(review: ObjectReview) -> Iterator[Finding]:
         source = text(review.old, "spec", "replica", "source")
         yield Finding(
             RiskRule.STANDBY_PROMOTED,
-            f"the standby stops replicating {source} for good, and accepts writes",
-            f"make sure that {source} accepts no more writes, or the two databases diverge",
+            f"the standby permanently stops replicating from {source}, and accepts writes",
+            f"make sure that {source} accepts no more writes, or the two databases diverge (split brain)",
         )
 
 
@@ -90,7 +90,7 @@ def _parameter(cluster: Manifest | None, name: str) -> str:
     return next((str(value).lower() for key, value in parameters.items() if key.lower() == name), "on")
 
 
-def _protection(cluster: Manifest | None) -> set[str]:
+def _enabled_protections(cluster: Manifest | None) -> set[str]:
     return {name for name in _CRASH_PROTECTION if _parameter(cluster, name) not in _OFF}
 
 

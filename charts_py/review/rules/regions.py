@@ -95,7 +95,7 @@ def etcd_quota_lowered(review: ObjectReview) -> Iterator[Finding]:
     if is_smaller(new, old):
         yield Finding(
             RiskRule.CAPACITY_REDUCED,
-            f"etcd's quota drops from {old} to {new}, and a larger database rejects writes",
+            f"etcd's quota drops from {old} to {new}; if its database is already larger, etcd rejects writes",
             "check the size of the database first",
         )
 

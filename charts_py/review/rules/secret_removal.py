@@ -12,14 +12,14 @@ from charts_py.contract.finding import Finding, Severity
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import CRD, ObjectReview
+from charts_py.review.model import CRD, EXTERNAL_SECRET, SECRET_STORES, ObjectReview
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.rule_registry import on_prune
 from charts_py.review.rules.claims import ends_with_route
 
-_SECRET_KINDS: Final = ("Secret", "ExternalSecret.external-secrets.io")
+_SECRET_KINDS: Final = ("Secret", EXTERNAL_SECRET)
 _PROVIDER_KINDS: Final = (
-    *(f"{kind}.external-secrets.io" for kind in ("ClusterSecretStore", "SecretStore")),
+    *SECRET_STORES,
     *(f"{kind}.cert-manager.io" for kind in ("ClusterIssuer", "Issuer")),
 )
 _ANY_NAMESPACE: Final = "*"

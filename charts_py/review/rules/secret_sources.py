@@ -13,10 +13,9 @@ from charts_py.contract.finding import Finding
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
-from charts_py.review.model import ObjectReview
+from charts_py.review.model import EXTERNAL_SECRET, SECRET_STORES, ObjectReview
 from charts_py.review.rule_registry import on_apply
 
-_STORES: Final = ("ClusterSecretStore.external-secrets.io", "SecretStore.external-secrets.io")
 _ENTRY_PATHS: Final = "spec.data[].remoteRef.key spec.dataFrom[].extract.key"
 _GENERATOR_PATH: Final = "spec.dataFrom[].sourceRef.generatorRef.name"
 _LOCATION_FIELDS: Final = (
@@ -42,13 +41,13 @@ class _Entry(NamedTuple):
 
 @on_apply
 def secret_reads_other_entries(review: ObjectReview) -> Iterator[Finding]:
-    if not (review.is_a("ExternalSecret.external-secrets.io") and review.updated):
+    if not (review.is_a(EXTERNAL_SECRET) and review.updated):
         return
 
     old, new = _entries(review.old), _entries(review.new)
-    loses_a_generator = _values(review.old, _GENERATOR_PATH) - _values(review.new, _GENERATOR_PATH)
+    removed_generators = _values(review.old, _GENERATOR_PATH) - _values(review.new, _GENERATOR_PATH)
     # An entry that is only added replaces no value.
-    if new - old and (old - new or loses_a_generator):
+    if new - old and (old - new or removed_generators):
         names = join_truncated(sorted(entry.name for entry in new - old), _LISTED_ENTRIES)
         store = text(review.new, "spec", "secretStoreRef", "name")
         consequence = f"the Secret's values are replaced with those of {names} in the secret store {store}"
@@ -57,7 +56,7 @@ def secret_reads_other_entries(review: ObjectReview) -> Iterator[Finding]:
 
 @on_apply
 def secret_store_moved(review: ObjectReview) -> Iterator[Finding]:
-    if review.is_a(*_STORES) and review.updated and _location(review.old) != _location(review.new):
+    if review.is_a(*SECRET_STORES) and review.updated and _location(review.old) != _location(review.new):
         consequence = (
             "the store reads its entries from another place, which replaces the values of its Secrets"
         )

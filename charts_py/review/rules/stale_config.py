@@ -13,7 +13,7 @@ from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.workload_kinds import LONG_RUNNING, ROLLOUT, template_owner
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import Effect, ObjectReview
+from charts_py.review.model import EXTERNAL_SECRET, Effect, ObjectReview
 from charts_py.review.rule_registry import on_apply
 from charts_py.validation.checks.pods import PodTemplate, pod_template
 
@@ -93,7 +93,7 @@ def _changed_keys(review: ObjectReview) -> tuple[str, str, set[str]]:
         return review.object.kind, name, _differing_keys(review, "data", "stringData", "binaryData")
     if review.is_a("SealedSecret.bitnami.com"):
         return "Secret", name, _differing_keys(review, "spec.encryptedData", "spec.template.data")
-    if not review.is_a("ExternalSecret.external-secrets.io"):
+    if not review.is_a(EXTERNAL_SECRET):
         return "", "", set()
     before, after = _remote_references(review.old), _remote_references(review.new)
     keys = {key for key in (*before, *after) if before.get(key) != after.get(key)}

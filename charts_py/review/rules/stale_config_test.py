@@ -61,7 +61,8 @@ def test_risk_names_the_workloads_that_do_not_restart_and_offers_the_checksum():
 def test_changed_secret_is_reported_whichever_object_defines_it(kind, body):
     reader = workload("web", variable("mode", "secretKeyRef"))
     old, new = (manifest(kind, "settings", body.replace("VALUE", value)) for value in "ab")
-    assert ratings([old, reader], [new, reader]) - {"warning secret-source-changed"} == WARNING
+    new_entry = {"warning secret-source-changed"} if kind.startswith("ExternalSecret") else set()
+    assert ratings([old, reader], [new, reader]) == WARNING | new_entry
 
 
 def test_new_label_changes_no_value():
