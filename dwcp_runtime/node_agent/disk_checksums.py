@@ -78,11 +78,13 @@ class DiskChecksums:
             with suppress(OSError):
                 await asyncio.to_thread(verification.delete_cached_sha256, point, disk.name)
 
-    async def sha256(self, point: StoredPoint, disk: Disk, *, thin: bool) -> str | ChecksumJob:
+    async def sha256(
+        self, point: StoredPoint, disk: Disk, *, thin: bool, is_first_poll: bool
+    ) -> str | ChecksumJob:
         """Return the SHA-256 of the raw or thin disk, or the job that is computing it.
 
-        The first request starts the job. A failed job is returned once, and the next request starts a new
-        one.
+        A failed job is returned once, and only to a client that was waiting for it. It can be days older than
+        another client's first poll, and the volume or the disk may have been repaired since.
         """
         # The API polls one disk at a time, but its client waits for all of them.
         for other_disk in point.record.disks:
@@ -93,7 +95,7 @@ class DiskChecksums:
             return checksum
         path = _job_key(point, disk, thin=thin)
         job = self._jobs.get(path)
-        if job is None:
+        if job is None or (job.has_failed and is_first_poll):
             job = self._jobs[path] = ChecksumJob()
             self._threads.submit(self._read, point, disk, thin, job)
         elif job.has_failed:

@@ -371,14 +371,16 @@ class RecoveryPointRoutes:
     async def _sha256(self, request: web.Request) -> web.Response:
         """Return a disk's SHA-256, or the progress of computing it.
 
-        `?reread=true` discards the cached checksum.
+        `?first=true` marks a client's first poll. `?reread=true` discards the cached checksum.
         """
         self._authorize(request)
         point, disk, thin = await self._load_disk(request)
         async with _in_use(point):
             if request.query.get("reread") == "true":
                 await self._checksums.discard(point, disk)
-            result = await self._checksums.sha256(point, disk, thin=thin is not None)
+            result = await self._checksums.sha256(
+                point, disk, thin=thin is not None, is_first_poll=request.query.get("first") == "true"
+            )
         if isinstance(result, ChecksumJob) and result.error is not None:
             raise _read_failed(f"disk {disk.name}", point, OSError(result.error))
         if isinstance(result, ChecksumJob) and result.damage is not None:

@@ -65,9 +65,8 @@ async def checksum_response(
     _, recovery_point = await store.request("GET", point_path, Point)
     names = [thin_file(disk.name) if thin else disk.name for disk in recovery_point.disks]
     # Start the computation for all disks.
-    initial = await asyncio.gather(
-        *(_poll_checksum(store, point_path, name, reread=reread) for name in names)
-    )
+    query = {"first": "true", "reread": "true"} if reread else {"first": "true"}
+    initial = await asyncio.gather(*(_poll_checksum(store, point_path, name, query) for name in names))
     return ChecksumResponse(_lines(store, point_path, dict(zip(names, initial, strict=True))))
 
 
@@ -93,7 +92,7 @@ async def _lines(
 
 
 async def _poll_checksum(
-    store: ReplicaStoreClient, point_path: str, disk: str, *, reread: bool = False
+    store: ReplicaStoreClient, point_path: str, disk: str, query: dict[str, str] | None = None
 ) -> _ChecksumProgress | str:
     """Return the progress of a disk's checksum, or the reason why the replica store cannot compute it.
 
@@ -101,7 +100,6 @@ async def _poll_checksum(
         StoreUnreachableError: The replica store did not respond.
     """
     try:
-        query = {"reread": "true"} if reread else None
         return (
             await store.request(
                 "GET", f"{child_path(point_path, disk)}/sha256", _ChecksumProgress, query=query
