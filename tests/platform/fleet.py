@@ -69,7 +69,7 @@ class Fleet:
         with self.edit() as settings:
             settings["version"] = VERSION
             settings["argocd"]["repoURL"] = git(self.root, "remote", "get-url", "origin").strip()
-            settings["defaults"].update(guides.settings("certificates", "cert-manager")["defaults"])
+            settings["defaults"].update(guides.settings("certificates", "issuer: {name")["defaults"])
         self.write_app(with_database=True)
 
     def write_app(self, *, with_database: bool) -> None:
