@@ -1,4 +1,4 @@
-"""Refuse to move PostgreSQL's archive while a database still needs the old one.
+"""Refuse to move PostgreSQL's archive by default, or while a standby still needs the old one.
 
 The WAL files of the old archive never reach the new one. A standby that leaves it too early stops at that gap
 for good, a promotion loses those transactions, and a restore finds no backup.
@@ -29,32 +29,20 @@ _CLUSTER_FILE: Final = file_name(
 
 
 def refuse_implied_archive_move(environment: Environment, committed: Version) -> None:
-    """Raise UserError if an archive that a database reads would move only because of the default.
+    """Raise UserError if an existing archive would move only because of the default.
 
     That happens in the upgrade from 3.7, and when a region gains `backup.crossRegion`.
     """
     for source in environment.regions:
         if source.postgresql is None or source.postgresql.archive_in_region is not None:
             continue
-        if not archives_across_regions(source) or not _store_changes(source, committed):
-            continue
-        if reader := _reader(environment, source, committed):
+        if archives_across_regions(source) and _store_changes(source, committed):
             raise UserError(
-                f"the PostgreSQL archive of {source.path} would move to backup.crossRegion, but {reader} "
-                "reads it, and the existing backups and WAL files stay in backup.bucket.\n"
+                f"the PostgreSQL archive of {source.path} would move to backup.crossRegion, but its backups "
+                "and WAL files stay in backup.bucket, where no restore or standby would read them.\n"
                 f"To keep the archive where it is, set postgresql.archiveInRegion: true in {source.name}. To "
                 f"move it, set that key to false, and follow {_GUIDE}."
             )
-
-
-def _reader(environment: Environment, source: Region, committed: Version) -> str | None:
-    """Describe a database that needs what `source` has archived so far, if there is one."""
-    if source.backup.recovering or _is_rebuilt(source, _committed_cluster(source, committed)):
-        return "the restore of its database"
-    for region in environment.regions:
-        if region.postgresql and region.postgresql.origin == source.name and _is_replaying(region, committed):
-            return f"its standby {region.name}"
-    return None
 
 
 def refuse_unordered_archive_move(environment: Environment, committed: Version) -> None:

@@ -316,7 +316,7 @@ def test_archive_move_is_refused_until_the_source_syncs_before_its_standby(fleet
     assert "its standby two could sync first" in result.stderr
     assert not git(fleet.root, "status", "--porcelain", "generated")
 
-    edit(fleet, regions=regions(rebuilds=1))
+    edit(fleet, regions=regions(rebuilds=1, archiveInRegion=False))
     assert novacron(fleet, "synth").returncode == 0
 
     edit(fleet, regions=regions(archiveInRegion=False)[::-1])
@@ -328,28 +328,29 @@ def test_archive_move_is_refused_until_the_source_syncs_before_its_standby(fleet
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["hub", "none"])
 @pytest.mark.parametrize(
-    ("source", "standby", "reader"),
+    ("source", "before", "standby"),
     [
-        ({}, {"replicaOf": "one"}, "its standby two"),
-        ({}, {"promotedFrom": "one"}, "its standby two"),
-        ({"rebuilds": 1}, {"replicaOf": "one", "rebuilds": 1}, "the restore of its database"),
+        ({}, {}, {}),
+        ({}, {"replicaOf": "one"}, {"replicaOf": "one"}),
+        ({}, {"replicaOf": "one"}, {"promotedFrom": "one"}),
+        ({"rebuilds": 1}, {"replicaOf": "one"}, {"replicaOf": "one", "rebuilds": 1}),
     ],
-    ids=["standby", "promotion", "restore"],
+    ids=["alone", "standby", "promotion", "restore"],
 )
-def test_archive_that_a_database_reads_moves_only_on_request(fleet, mode, source, standby, reader):
+def test_existing_archive_moves_only_on_request(fleet, mode, source, before, standby):
     def synth(source, standby):
         edit(fleet, regions=[{"name": "one", "postgresql": source}, {"name": "two", "postgresql": standby}])
         return novacron(fleet, "synth")
 
     if mode == "none":
         edit(fleet, argocd={"mode": "none"})
-    synth({"archiveInRegion": True}, {"replicaOf": "one"})  # 3.7.0 always archived there.
+    synth({"archiveInRegion": True}, before)  # 3.7.0 always archived there.
     fleet.commit()
 
     for _ in range(2):
         result = synth(source, standby)
         assert result.returncode == 2
-        assert f"but {reader} reads it" in result.stderr
+        assert "archive of lab/one would move" in result.stderr
         assert not git(fleet.root, "status", "--porcelain", "generated")
 
     assert synth(source | {"archiveInRegion": True}, standby).returncode == 0

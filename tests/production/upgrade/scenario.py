@@ -55,7 +55,6 @@ _ANNOUNCED: Final = {
     "more-rights": ["list nodes, watch nodes", "get pods/log", "patch pods"],
     "backups-widened": ["start to reach the bucket: shop"],
     "backups-end": ["public password"],
-    "backups-out-of-sight": ["backup.crossRegion"],
     "commit-durability-changed": ["writes wait"],
     "image-not-pulled": ["nodes no longer pull"],
 }
@@ -93,7 +92,7 @@ def run_upgrade(platform: Platform, report: Report) -> None:
             return
         backups = report.step_with_result("the region is backed up", partial(_back_up, platform, load))
         upgrade = {
-            "synth names the unlisted client of etcd, and how to list it": partial(_edit_fleet, platform),
+            "synth asks where the archive belongs, and for a client of etcd": partial(_edit_fleet, platform),
             "the diff names all that starts or stops being allowed": partial(_review, platform),
             f"after the merge, the region runs {VERSION}": partial(_merge, platform),
         }
@@ -108,6 +107,7 @@ def run_upgrade(platform: Platform, report: Report) -> None:
         {
             "the steps after the merge work": partial(_follow_last_steps, platform),
             "a new backup has the team's volume, but not the excluded one": partial(_check_backup, platform),
+            "the archive moves on request": partial(_move_archive, platform),
             "the earlier release's backup and archive restore": partial(_restore, platform, backups),
         },
     )
@@ -142,6 +142,9 @@ def _edit_fleet(platform: Platform) -> None:
     shell = terminal(platform)
     with platform.fleet.edit() as settings:
         settings["version"] = VERSION
+    check_contains("postgresql.archiveInRegion", shell("! novacron synth"))
+    with platform.fleet.edit_region() as region:
+        region["postgresql"]["archiveInRegion"] = True
     findings = shell("! novacron synth")
     check_contains("consensus-client-unlisted", findings)
     (entry,) = re.findall(r"Add (\{.*\}) to consensus.rights", findings)
@@ -240,7 +243,7 @@ def _check_issuer(kubectl: Kubectl) -> None:
 
 
 def _follow_last_steps(platform: Platform) -> None:
-    """Replace Velero's password, take a base backup, and list the objects that the policies would deny."""
+    """Replace Velero's password, and list the objects that the policies would deny."""
     shell = terminal(platform)
     shell(password_guide.GENERATE)
     shell(password_guide.STOP)
@@ -252,10 +255,17 @@ def _follow_last_steps(platform: Platform) -> None:
     password_guide.add_old_locations(platform.kubectl, manifests, cluster.BUCKETS[:1])
     revision = platform.merge("Keep the old backups")
 
-    shell(guides.command("postgresql", "kind: Backup"))
     (list_denied_objects,) = examples(_NOTES, "replace --dry-run=server")
     shell(list_denied_objects)
     platform.wait_until_synced(revision)
+
+
+def _move_archive(platform: Platform) -> None:
+    with platform.fleet.edit_region() as region:
+        region["postgresql"]["archiveInRegion"] = False
+    platform.push("Move the archive")
+    database.wait_until_healthy(platform.kubectl)
+    terminal(platform)(guides.command("postgresql", "kind: Backup"))
 
 
 def _check_backup(platform: Platform) -> None:
