@@ -34,7 +34,8 @@ class SilentProxy:
 
     def _next_cut(self, data: bytes) -> int | None:
         method, _, rest = data.decode("latin-1").partition(" ")
-        name = unquote(rest.partition(" ")[0].rpartition("/")[2])
+        target = rest.partition(" ")[0]
+        name = unquote(target.partition("?")[0].rpartition("/")[2])
         cuts = self.cuts.get(f"{method} {name}")
         return cuts.pop(0) if cuts else None
 
