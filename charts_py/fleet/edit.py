@@ -173,6 +173,10 @@ def _insertion(root: Node, parent: KeyPath, added: dict[str, Any], lines: list[l
         return _Edit(line=mark.line, column=mark.column + 1, text=_flow_style(added)[1:-1] + separator)
     first = next(iter(node.entries.values()), None)
     column = first.mark.column if first else entry.mark.column + 2 if entry else 1
+    if entry and first and entry.mark.line == first.mark.line < first.node.mark.line:
+        # A list item has no key of its own, and the line below its first key belongs to that key's value.
+        text = "".join(f"{line}\n{' ' * (column - 1)}" for line in _block_style(added))
+        return _Edit(line=first.mark.line, column=column, text=text)
     # Insert directly below the mapping's key, or below `version` or `environment` at the top level, so that
     # each comment stays above the key that it describes. An override file has neither, and grows at its end.
     if entry:

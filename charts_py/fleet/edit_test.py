@@ -162,3 +162,9 @@ def test_removal_keeps_comments_that_have_their_own_line():
 def test_removal_refuses_a_value_that_an_alias_shares(key):
     with pytest.raises(FleetError, match=f"remove this value manually: {key}.c"):
         remove_value(b"a: &shared {c: x, d: x}\nb: *shared\n", "x.yaml", (key, "c"))
+
+
+def test_key_is_added_to_a_list_item_that_starts_with_a_block():
+    before = b"regions:\n- api:\n    minReplicas: 3\n  name: one\n"
+    after = set_values(before, "fleet/lab.yaml", {("regions", 0, "version"): "4.0.1"})
+    assert after == b"regions:\n- version: 4.0.1\n  api:\n    minReplicas: 3\n  name: one\n"
