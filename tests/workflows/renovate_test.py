@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shutil
 import subprocess
 
 import pytest
@@ -156,6 +157,8 @@ def test_renovate_proposes_an_update_for_everything_that_pin_writes(tmp_path, mi
     top = initialized(tmp_path)
     file = "fleet/production.yaml"
     fleet = yaml.safe_load((ROOT / file).read_text())
+    shutil.copy(ROOT / "fleet/_all.yaml", top / "fleet")
+    del fleet["argocd"]["after"]  # This repository has no staging.
     if mirrored:
         fleet["images"] = {"registry": "mirror.example", "others": "registry"}
         for key in CHARTS:
