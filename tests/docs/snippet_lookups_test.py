@@ -14,7 +14,7 @@ LOOKUPS = {
     "guides.snippet": guides.snippet,
     "example": example,
 }
-IMPORTS = ("guides.command(", "guides.settings(", "guides.snippet(", "guide_examples import example")
+SIGNS_OF_USE = ("guides.command(", "guides.settings(", "guides.snippet(", "guide_examples import example")
 
 
 def constant_lookups(source):
@@ -36,7 +36,7 @@ def test_each_snippet_that_a_suite_names_is_in_its_guide_once():
     lookups = [
         lookup
         for source in sources
-        if any(each in source for each in IMPORTS)
+        if any(each in source for each in SIGNS_OF_USE)
         for lookup in constant_lookups(source)
     ]
     assert {name for name, _ in lookups} == LOOKUPS.keys()

@@ -92,7 +92,9 @@ def run_upgrade(platform: Platform, report: Report) -> None:
             return
         backups = report.step_with_result("the region is backed up", partial(_back_up, platform, load))
         upgrade = {
-            "synth asks where the archive belongs, and for a client of etcd": partial(_edit_fleet, platform),
+            "synth requires archiveInRegion, and names etcd's unlisted client": partial(
+                _edit_fleet, platform
+            ),
             "the diff names all that starts or stops being allowed": partial(_review, platform),
             f"after the merge, the region runs {VERSION}": partial(_merge, platform),
         }
