@@ -49,6 +49,8 @@ lazy from charts_py.resources.mesh.ingress import has_load_balancer
 
 UPGRADE: Final = "NovaCron upgrade"
 UNKNOWN: Final = f"{UPGRADE} or a manual edit of the generated files"
+_UPGRADE_OR_APP_INPUT: Final = f"{UPGRADE} or an edit that the app reads"
+"""Only a run of the app could tell these two apart, and the diff never runs it."""
 
 _NOVACRON_PATHS: Final = ("requirements.txt", "charts_py/")
 """Paths whose change means a NovaCron upgrade: the pinned version in a fleet repository, and the generator
@@ -247,6 +249,8 @@ class Sources:
         has_only_new_images = images and all(change.path.endswith(".image") for change in verdict.changes)
         if from_app and not has_only_new_images:
             causes = [*self._app_causes(occurrence, has_other_causes=bool(causes)), *causes]
+        if _UPGRADE_OR_APP_INPUT in causes:
+            return causes
 
         # A replay lacks the app's patches, so it would mistake them for manual edits.
         needs_replay = verdict.built_in and not is_simple and (self._upgraded or not from_app)
@@ -317,7 +321,7 @@ class Sources:
         causes = self._app_edits.all_lines(in_app_directory=True)
         causes += map(fleet.cause, fleet.edits_in(region))
         if self._upgraded:
-            return [*causes, UPGRADE]
+            return [_UPGRADE_OR_APP_INPUT if causes else UPGRADE]
         return causes or self._app_edits.all_lines(in_app_directory=False)
 
     def _with_indirect_causes(self, verdicts: list[Verdict]) -> list[Verdict]:
@@ -453,15 +457,18 @@ class Sources:
     def _generator_changed(self, occurrence: _Occurrence) -> bool:
         """Return whether a NovaCron upgrade contributed to the change.
 
-        That is the case if this version, given the old fleet file, already generates a changed field
-        differently from the base commit.
+        That is the case if this version, given the old fleet file, already generates the added object, or
+        generates a changed field differently from the base commit.
         """
         verdict = occurrence.verdict
         environment, _, region = occurrence.cluster.partition("/")
-        replay = self._replay(self._fleet(environment)) if verdict.changes else None
+        is_comparable = verdict.changes or (self._upgraded and verdict.old is None)
+        replay = self._replay(self._fleet(environment)) if is_comparable else None
         generated = replay.old_object(region, occurrence.file, verdict.object) if replay else None
-        if generated is None or verdict.old is None:
+        if generated is None:
             return False
+        if verdict.old is None:
+            return True
         if not any(_differs_along(change.steps, verdict.old, generated) for change in verdict.changes):
             return False
         drift = changes(verdict.old, redacted(generated, None)[0])

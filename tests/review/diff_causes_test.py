@@ -112,6 +112,16 @@ def test_upgrade_is_distinguished_from_a_fleet_edit_in_the_same_pull_request(lab
     assert by_object["NovaCronCluster.novacron.io novacron/lab"] == [nodes]
 
 
+@pytest.mark.slow
+def test_upgrade_is_a_cause_of_an_object_that_it_adds_and_an_edit_only_changes(lab):
+    (file,) = lab.root.glob("generated/lab/one/core/*/NovaCronRegion.novacron.io_novacron_one.yaml")
+    file.unlink()
+    git(lab.root, "commit", "-qam", "What an older release generated")
+    lab.change("requirements.txt", "3.7.0", "3.8.0")
+    lab.change(FLEET, "nodes: 5", "nodes: 7")
+    assert causes(lab)[REGION] == [f"{FLEET}:7:25: regions[0].dwcp.acp.nodes", "NovaCron upgrade"]
+
+
 APP = """\
 import cdk8s
 
@@ -308,7 +318,7 @@ def test_upgrade_is_a_possible_cause_of_an_object_that_the_app_stops_generating(
         settings["defaults"]["postgresql"]["archiveInRegion"] = False
     verdicts = fleet.report(base="HEAD")["verdicts"]
     (pruned,) = (each for each in verdicts if each["object"].startswith("Database."))
-    assert "NovaCron upgrade" in pruned["causes"]
+    assert pruned["causes"] == ["NovaCron upgrade or an edit that the app reads"]
 
 
 @pytest.mark.long(seconds=15)
@@ -343,4 +353,4 @@ def test_upgrade_is_a_possible_cause_of_a_change_to_the_apps_object_that_no_edit
         settings["defaults"]["postgresql"]["archiveInRegion"] = False
     verdicts = fleet.report(base="HEAD")["verdicts"]
     (changed,) = (each for each in verdicts if each["object"].startswith("Deployment."))
-    assert "NovaCron upgrade" in changed["causes"]
+    assert changed["causes"] == ["NovaCron upgrade or an edit that the app reads"]
