@@ -16,6 +16,7 @@ _SECRET_UUID: Final = "0e6b1f0c-3c56-4d0e-8f7a-5a1d9c2b7e41"
 
 _DOMAIN_XML: Final = """\
 <domain type='qemu'><name>{name}</name><memory unit='MiB'>32</memory><os><type arch='x86_64'>hvm</type></os>
+  <features><acpi/></features>
   <devices>
     <disk type='file'><driver name='qemu' type='qcow2'/><source file='{plain}'/><target dev='vda'/></disk>
     <disk type='file'><driver name='qemu' type='qcow2'/><source file='{overlay}'/><target dev='vdb'/>
