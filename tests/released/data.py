@@ -11,8 +11,6 @@ from pathlib import Path
 import xxhash
 from blake3 import blake3
 
-from dwcp_runtime.transport.connection.socket_options import TCP_NOTSENT_LOWAT
-
 HERE = Path(__file__).parent
 BLOCK = 1 << 20
 
@@ -36,12 +34,7 @@ def unpack(name: str, directory: Path) -> Path:
 
 def released_dwcp(name: str, directory: Path) -> tuple[str, ...]:
     """Unpack a released `dwcp` into `directory`, and return a command that runs it with its own modules."""
-    program = (
-        # Early releases expect a Linux constant that portable builds of Python do not define.
-        f"import socket; vars(socket).setdefault('TCP_NOTSENT_LOWAT', {TCP_NOTSENT_LOWAT}); "
-        "import sys; sys.path.insert(0, sys.argv.pop(1)); from dwcp_runtime.cli.dwcp import enter; enter()"
-    )
-    return (sys.executable, "-c", program, str(unpack(name, directory) / "dwcp"))
+    return (sys.executable, str(HERE / "run_dwcp.py"), str(unpack(name, directory) / "dwcp"))
 
 
 # A transfer's ID depends on the inode of its source, and an index depends on the path and inode of its image.
