@@ -51,6 +51,10 @@ UPGRADE: Final = "NovaCron upgrade"
 UNKNOWN: Final = f"{UPGRADE} or a manual edit of the generated files"
 _UPGRADE_OR_APP_INPUT: Final = f"{UPGRADE} or an edit that the app reads"
 """Only a run of the app could tell these two apart, and the diff never runs it."""
+_UPGRADE_OR_FLEET_EDIT: Final = f"{UPGRADE} or an edit in fleet/"
+"""The cause of a change to an object of Argo CD, if a replay cannot tell these two apart."""
+_APP_LAYER: Final = frozenset({"app", "novacron-app"})
+"""The path segments of Argo CD's files for the app's layer."""
 
 _NOVACRON_PATHS: Final = ("requirements.txt", "charts_py/")
 """Paths whose change means a NovaCron upgrade: the pinned version in a fleet repository, and the generator
@@ -375,7 +379,6 @@ class Sources:
         # A file that belongs to one environment has that name in its path.
         segments = {step for file in verdict.files for step in file.removesuffix(".yaml").split("/")}
         fleets = [self._fleet(name) for name in names if name in segments or not segments & environments]
-        is_in_app_layer = bool(segments & {"app", "novacron-app"})
 
         causes: list[Cause | str] = list(verdict.causes)
         for fleet in fleets:
@@ -385,32 +388,40 @@ class Sources:
         if verdict.object.kind == "AppProject":
             edits = " ".join(line.text for line in verdict.diff if line.sign in "+-")
             causes += user_objects.causes_of_listed(edits.replace("/", " ").split())
-        elif is_in_app_layer:
+        elif segments & _APP_LAYER:
             causes += user_objects.app_layer_causes
-
-        # A replay does not generate the app layer, so list the settings that can have changed it.
-        if is_in_app_layer and not causes and not self._upgraded:
-            for fleet in fleets:
-                causes += [fleet.cause(edit) for edit in fleet.edits if _configures_argocd(edit, segments)]
-
-        # A replay renders no chart, so it lacks the kinds and the order that follow from the user's add-ons.
-        if "add-ons" in segments and not causes and not self._upgraded:
-            for fleet in fleets:
-                causes += [fleet.cause(edit) for edit in fleet.edits if "addOns" in edit.path]
 
         overrides = [
             each for each in self.override_entries if segments.issuperset(each.file.layer.split("/"))
         ]
+        suspects = [] if causes else _layer_suspects(fleets, segments)
         for entry in overrides:
             if entry.file.environment in segments or not segments & environments:
                 causes.append(entry.cause)
 
         # A replay generates one environment, so it lacks the settings that all of them share.
-        if not causes and not self._upgraded:
+        if not (causes or suspects):
             for fleet in self.changed_fleet_files():
-                causes += [fleet.cause(edit) for edit in fleet.edits if _sets_kubernetes_version(edit)]
-            causes += self._order_causes(segments, overrides)
-        return causes or [self._fallback]
+                suspects += [fleet.cause(edit) for edit in fleet.edits if _sets_kubernetes_version(edit)]
+            suspects += self._order_causes(segments, overrides)
+
+        if not self._upgraded:
+            return [*suspects, *causes] or [self._fallback]
+        if suspects:
+            return [*causes, _UPGRADE_OR_FLEET_EDIT]
+        if not causes or self._upgrade_may_change(verdict, fleets):
+            causes.append(UPGRADE)
+        return causes
+
+    def _upgrade_may_change(self, verdict: Verdict, fleets: Sequence[FleetVersions]) -> bool:
+        """Return whether an upgrade can be another cause of a change to one of Argo CD's own objects."""
+        replayed = [fleet.environment for fleet in fleets if self._replay(fleet)]
+        if not replayed:
+            return bool(verdict.changes)
+        file = verdict.files[0]
+        return any(
+            self._generator_changed(_Occurrence(verdict, f"{name}/{ARGOCD}", file)) for name in replayed
+        )
 
     def _order_causes(self, segments: set[str], overrides: Sequence[EditedEntry]) -> list[Cause | str]:
         """Return the edits of other environments that `argocd.after` carries into a rollout."""
@@ -501,6 +512,20 @@ def _differs_along(steps: Sequence[str | int], first: Any, second: Any) -> bool:
             break
         first, second = first.get(step, ABSENT), second.get(step, ABSENT)
     return bool(changes(first, second))
+
+
+def _layer_suspects(fleets: Sequence[FleetVersions], segments: set[str]) -> list[Cause | str]:
+    """Return the edits that can have changed Argo CD's objects for a layer that a replay lacks."""
+    suspects: list[Cause | str] = []
+    if segments & _APP_LAYER:
+        for fleet in fleets:
+            suspects += [fleet.cause(edit) for edit in fleet.edits if _configures_argocd(edit, segments)]
+
+    # A replay renders no chart, so it lacks the kinds and the order that follow from the user's add-ons.
+    if "add-ons" in segments and not suspects:
+        for fleet in fleets:
+            suspects += [fleet.cause(edit) for edit in fleet.edits if "addOns" in edit.path]
+    return suspects
 
 
 def _has_overrides(edit: SettingChange) -> bool:

@@ -122,6 +122,38 @@ def test_upgrade_is_a_cause_of_an_object_that_it_adds_and_an_edit_only_changes(l
     assert causes(lab)[REGION] == [f"{FLEET}:7:25: regions[0].dwcp.acp.nodes", "NovaCron upgrade"]
 
 
+ARGOCD = "argocd: {mode: hub, repoURL: 'https://git.example.com/fleet.git', revision: main}\n"
+
+
+def upgrade_and_track_another_branch(lab):
+    lab.change(FLEET, "defaults:", f"{ARGOCD}defaults:")
+    lab.synth()
+    lab.change("argocd/applicationsets/core/lab.yaml", "  labels:\n", "  labels:\n    older: release\n")
+    git(lab.root, "add", "--all")
+    git(lab.root, "commit", "-qm", "What an older release generated")
+    lab.change("requirements.txt", "3.7.0", "3.8.0")
+    lab.change(FLEET, "revision: main", "revision: stable")
+    lab.synth()
+    return reported(lab)
+
+
+@pytest.mark.slow
+def test_upgrade_and_fleet_edit_are_both_causes_of_an_object_of_argocd_that_both_change(lab):
+    by_object = upgrade_and_track_another_branch(lab)
+    revision = f"{FLEET}:3:77: argocd.revision"
+    assert by_object["ApplicationSet.argoproj.io argocd/novacron-lab-core"] == [revision, "NovaCron upgrade"]
+    assert by_object["ApplicationSet.argoproj.io argocd/novacron-lab-dwcp"] == [revision]
+
+
+@pytest.mark.long(seconds=15)
+def test_upgrade_is_not_the_only_possible_cause_of_a_change_to_the_rollout_of_the_app(lab):
+    (lab.root / "fleet/app").mkdir()
+    (lab.root / "fleet/app/main.py").write_text(APP)
+    by_object = upgrade_and_track_another_branch(lab)
+    rollout = by_object["ApplicationSet.argoproj.io argocd/novacron-lab-app"]
+    assert rollout == ["NovaCron upgrade or an edit in fleet/"]
+
+
 APP = """\
 import cdk8s
 
