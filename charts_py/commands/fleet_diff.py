@@ -32,6 +32,7 @@ lazy from charts_py.starter.branches import recorded_branches
 lazy from charts_py.synth.app_record import is_unchanged_since_app_run
 lazy from charts_py.synth.cache import is_up_to_date
 lazy from charts_py.synth.outdated import outdated_warning
+lazy from charts_py.synth.pins import pin_warnings
 
 _CHECK_FAILED: Final = Finding(
     RiskRule.MANIFESTS_OUTDATED,
@@ -43,6 +44,12 @@ _APP_NOT_RUN: Final = NotEvaluated(
     file=APP,
     reason="generated/ may be out of date, because novacron diff never runs the app",
     remedy="if you trust this branch, run novacron synth --check, and then pass --synth-check success",
+)
+_APP_RUN_WITHOUT_PINS: Final = NotEvaluated(
+    file=APP,
+    reason="generated/ may be out of date, because requirements.txt or constraints.txt does not match the "
+    "installed packages",
+    remedy="if you trust this branch, run novacron synth and follow its warning",
 )
 
 
@@ -165,7 +172,9 @@ def _check_freshness(
     if synth_check is not None:
         return Report()
     if paths and (path_checks.is_symlink(root / APP) or path_checks.exists(root / APP)):
-        return Report(not_evaluated=[] if is_unchanged_since_app_run(root) else [_APP_NOT_RUN])
+        if is_unchanged_since_app_run(root):
+            return Report()
+        return Report(not_evaluated=[_APP_RUN_WITHOUT_PINS if pin_warnings(root) else _APP_NOT_RUN])
     return Report(risks=_outdated_risks(root, paths, regenerated=regenerated))
 
 

@@ -188,6 +188,15 @@ def test_app_is_evaluated_from_a_run_of_synth_until_the_next_edit(fleet):
     assert fleet.report(code=1)["not_evaluated"][0]["file"] == "fleet/app/main.py"
 
 
+@pytest.mark.slow
+def test_app_that_ran_with_other_packages_than_the_locked_ones_names_the_lock(fleet):
+    app = "from charts_py import RegionApp\n\ndef build(region):\n    return RegionApp(region)\n"
+    fleet.write({"fleet/app/main.py": app, "constraints.txt": "cdk8s==2.0.0\n"})
+    novacron_output(fleet, "synth")
+    (entry,) = fleet.report(code=1)["not_evaluated"]
+    assert "constraints.txt" in entry["reason"]
+
+
 def test_fleet_edit_without_synth_fails_the_check(fleet):
     fleet.write({"fleet/manifests/lab/payments/objects.yaml": [LEDGER, manifest("ConfigMap", "new")]})
     assert risks(fleet.report(code=1)) == {"danger manifests-outdated"}
