@@ -53,8 +53,9 @@ def compare_with_new_region(journey: Journey) -> None:
     kubectl = journey.kubectl
     provider.add_volumes(journey.lab.cluster, 4, "20Gi")
     journey.follow(FIRST_PAGE, "kubernetes.io/dockerconfigjson")
-    tokens = journey.lab.directory / "keys/tokens"
-    kubectl("create", "secret", "generic", names.API_TOKENS, "-n", names.NAMESPACE, f"--from-file={tokens}")
+    # The directory also has the file of the token that the journey has revoked.
+    tokens = [f"--from-file={journey.lab.directory}/keys/tokens/{user}" for user in ("ann", "bob")]
+    kubectl("create", "secret", "generic", names.API_TOKENS, "-n", names.NAMESPACE, *tokens)
     apply_tree(kubectl, read_region(journey.manifests()))
     simulate_load_balancer(kubectl)
     _wait_until_ready(kubectl)
