@@ -30,7 +30,9 @@ def test_failover_changes_three_objects_and_no_rollout_except_that_of_core(tmp_p
         return git(fleet.root, "diff", "--name-only", start, "--", "argocd").split()
 
     promotion = failover_commits.promote(fleet)
-    assert changed_objects(review(repository, "warning")) == {
+    report = review(repository, "danger")
+    assert [risk["rule"] for risk in all_risks(report)] == ["standby-promoted"]
+    assert changed_objects(report) == {
         ("Cluster.postgresql.cnpg.io novacron/novacron-postgresql", "production/eu-west-1"),
         ("NovaCronRegion.novacron.io novacron/eu-west-1", "production/eu-west-1"),
     }
