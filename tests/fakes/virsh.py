@@ -38,7 +38,10 @@ def define(file):
     for path in STATE_DIR.glob("*.xml"):
         if (path.stem == name) != (f"<uuid>{domain_uuid}</uuid>" in path.read_text()):
             raise VirshError(f"domain '{path.stem}' already exists")
-    (STATE_DIR / f"{name}.xml").write_text(text)
+    # This program dies with the start script of a killed failover. libvirtd never keeps half a definition.
+    draft = STATE_DIR / f"{name}.new"
+    draft.write_text(text)
+    draft.replace(STATE_DIR / f"{name}.xml")
 
 
 def start(name):
