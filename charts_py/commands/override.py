@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict
+from functools import cache, partial
 from pathlib import Path
 
 from charts_py import contexts
@@ -32,7 +33,7 @@ from charts_py.fleet.check import FleetSource
 from charts_py.fleet.override_edits import plan_override_edit
 from charts_py.fleet.read import read_sources
 from charts_py.hub.application import LiveApplication
-from charts_py.hub.files import read_hub_files
+from charts_py.hub.files import read_applications
 from charts_py.hub.rollbacks import Target, layer_targets
 from charts_py.inputs.git import resolve_base
 from charts_py.resources.argocd.overrides import held_regions
@@ -100,7 +101,7 @@ def run(arguments: argparse.Namespace) -> int:
         targets=layer_targets(arguments.root, file.environment, arguments.layer),
         context=arguments.context,
     )
-    selected = [_checked_target(layer, region) for region in dict.fromkeys(arguments.region)]
+    selected = _select_targets(layer, arguments.region)
     layer = _with_applications(arguments, layer, selected)
     choices = _choose(arguments, layer, selected)
     _check_commits(file.environment, choices)
@@ -155,30 +156,40 @@ def _select_file(root: Path, name: str | None) -> FleetSource:
     return file
 
 
-def _checked_target(layer: Layer, region: str) -> Target:
+def _select_targets(layer: Layer, regions: Iterable[str]) -> list[Target]:
     targets = {target.region: target for target in layer.targets}
-    if region not in targets:
-        raise UserError(f"--region {region}: unknown region; available: {', '.join(targets)}")
+    layers_of_instance = cache(partial(_layers_by_application, layer.root))
+    selected = []
+    for region in dict.fromkeys(regions):
+        if region not in targets:
+            raise UserError(f"--region {region}: unknown region; available: {', '.join(targets)}")
+        if targets[region].override is None:
+            _require_layer(layer, targets[region], layers_of_instance(layer.instance(region)))
+        selected.append(targets[region])
+    return selected
 
-    if targets[region].override is None:
-        layers = _layers_in(layer.root, layer.environment, region)
-        if layer.name not in layers:
-            raise UserError(
-                f"--layer {layer.name}: {region} has no such layer; available: {', '.join(layers)}"
-            )
-    return targets[region]
 
-
-def _layers_in(root: Path, environment: Environment, region: str) -> list[str]:
-    """Return the region's layers whose Applications sync a directory of the repository."""
-    instance = "" if environment.argocd.mode == "hub" else f"{environment.name}/{region}"
-    layers = []
-    for manifest in read_hub_files(root, instance).applications:
+def _layers_by_application(root: Path, instance: str) -> dict[str, str]:
+    layers = {}
+    for manifest in read_applications(root, instance):
         application = LiveApplication(manifest=manifest)
-        layer = f"{application.label(labels.PART)}/{application.label(labels.CHART)}".rstrip("/")
-        if application.name == names.region_application(environment.name, region, layer):
-            layers.append(layer)
-    return sorted(layers)
+        layer = f"{application.label(labels.PART)}/{application.label(labels.CHART)}"
+        layers[application.name] = layer.rstrip("/")
+    return layers
+
+
+def _require_layer(layer: Layer, target: Target, layers: Mapping[str, str]) -> None:
+    """Refuse a layer that no Application of the region syncs from a directory of the repository."""
+    if layers.get(target.application) == layer.name:
+        return
+    available = sorted(
+        name
+        for application, name in layers.items()
+        if application == names.region_application(layer.environment.name, target.region, name)
+    )
+    raise UserError(
+        f"--layer {layer.name}: {target.region} has no such layer; available: {', '.join(available)}"
+    )
 
 
 def _regions_with(root: Path, environment: Environment, layer: str) -> list[str]:

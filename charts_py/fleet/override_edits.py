@@ -57,7 +57,9 @@ def plan_override_edit(
 
     original = edited = fleet_path.read_bytes()
     for region in changed:
-        edited = remove_value(edited, source.source.file, file.fleet_key(region))
+        # Each removal parses the whole fleet file, which rarely has an override.
+        if source.root.find(file.fleet_key(region)):
+            edited = remove_value(edited, source.source.file, file.fleet_key(region))
     if edited != original:
         check_edited(fleet_path, edited)
         contents[fleet_path] = edited

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -52,9 +52,8 @@ class HubFiles:
 def read_hub_files(root: Path, region: str = "") -> HubFiles:
     """Return the files of the fleet's hub, or those of the Argo CD that `region` runs itself."""
     instance = _select_instance(root, region)
-    directory = root / ARGOCD if instance == HUB else root / ARGOCD / instance
     roots = {}
-    for file in sorted(path_checks.glob(directory, f"{names.PRODUCT}-*.yaml")):
+    for file in sorted(path_checks.glob(_directory(root, instance), f"{names.PRODUCT}-*.yaml")):
         objects = _read(root, file)
         for manifest in objects:
             if layer := text(manifest, "metadata", "labels", labels.PART):
@@ -62,14 +61,9 @@ def read_hub_files(root: Path, region: str = "") -> HubFiles:
 
     applications = []
     paths = {}
-    for file in sorted(path_checks.rglob(directory, "*")):
-        path = file.relative_to(root).as_posix()
-        is_installed = file.is_relative_to(root / ARGOCD / INSTALL)
-        if is_argocd_file(path) and instance_of(path) == instance and not is_installed:
-            for manifest in _read(root, file):
-                for application in _applications_of(manifest):
-                    applications.append(application)
-                    paths[application["metadata"]["name"]] = path
+    for path, application in _applications_with_paths(root, instance):
+        applications.append(application)
+        paths[application["metadata"]["name"]] = path
 
     namespace = text(applications[0], "metadata", "namespace") if applications else ""
     installed = []
@@ -92,6 +86,24 @@ def read_hub_files(root: Path, region: str = "") -> HubFiles:
         paths=paths,
         fleet=fleet,
     )
+
+
+def read_applications(root: Path, region: str = "") -> list[Manifest]:
+    """Return `HubFiles.applications`, without reading the fleet files."""
+    return [application for _, application in _applications_with_paths(root, _select_instance(root, region))]
+
+
+def _directory(root: Path, instance: str) -> Path:
+    return root / ARGOCD if instance == HUB else root / ARGOCD / instance
+
+
+def _applications_with_paths(root: Path, instance: str) -> Iterator[tuple[str, Manifest]]:
+    for file in sorted(path_checks.rglob(_directory(root, instance), "*")):
+        path = file.relative_to(root).as_posix()
+        is_installed = file.is_relative_to(root / ARGOCD / INSTALL)
+        if is_argocd_file(path) and instance_of(path) == instance and not is_installed:
+            for manifest in _read(root, file):
+                yield from ((path, application) for application in _applications_of(manifest))
 
 
 def _required_version(fleet: Sequence[Environment], applications: list[Manifest]) -> tuple[int, ...]:

@@ -2,8 +2,10 @@
 
 import json
 import re
+from collections import Counter
 from copy import deepcopy
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -60,6 +62,25 @@ def test_set_and_remove_can_be_repeated_and_keep_the_override_of_another_team(fl
         assert "nothing to change" in novacron_output(fleet, *SHOP, "--region=east", action)
         assert content(fleet) == edited
     assert content(fleet) == original
+
+
+def test_more_regions_do_not_read_the_fleet_more_often(fleet, monkeypatch):
+    def count_reads(*regions):
+        opened = Counter()
+        real_open = Path.open
+
+        def counting_open(path, *args, **options):
+            opened[path] += path.absolute().is_relative_to(fleet.root)
+            return real_open(path, *args, **options)
+
+        with monkeypatch.context() as patch:
+            patch.setattr(Path, "open", counting_open)
+            novacron_output(fleet, *SHOP, *regions, "--commit=HEAD^", "--dry-run")
+        return +opened
+
+    for_one_region = count_reads()
+    assert any(path.name == "lab.yaml" for path in for_one_region)
+    assert count_reads("--region=east", "--region=north") == for_one_region
 
 
 def test_dry_run_reports_the_release_and_the_held_regions(fleet, repository):
