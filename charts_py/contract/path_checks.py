@@ -57,6 +57,18 @@ def rglob(directory: Path, pattern: str) -> Iterator[Path]:
         yield from (parent_path / name for name in (*directories, *files) if fnmatchcase(name, pattern))
 
 
+def relative_paths(root: Path, directory: str) -> list[str]:
+    """Return every entry below a directory whose name has an extension, relative to `root`.
+
+    For a large tree, this is several times faster than `rglob` with `Path.relative_to`.
+    """
+    paths = []
+    for parent, directories, files in walk(root / directory):
+        prefix = Path(parent).relative_to(root).as_posix()
+        paths += [f"{prefix}/{name}" for name in (*directories, *files) if "." in name]
+    return paths
+
+
 def _matches(directory: Path, segments: Sequence[str]) -> Iterator[Path]:
     pattern, *remaining = segments
     if pattern == "**":

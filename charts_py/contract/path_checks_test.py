@@ -40,6 +40,14 @@ def test_matches_equal_those_of_pathlib(tmp_path, pattern):
         assert sorted(path_checks.rglob(tmp_path, pattern)) == sorted(tmp_path.rglob(pattern))
 
 
+def test_relative_paths_have_an_extension_and_start_at_the_root(tmp_path):
+    for path in ("tree/a/b.yaml", "tree/c.yaml", "tree/LICENSE", "other/d.yaml"):
+        (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / path).touch()
+    assert sorted(path_checks.relative_paths(tmp_path, "tree")) == ["tree/a/b.yaml", "tree/c.yaml"]
+    assert path_checks.relative_paths(tmp_path, "missing") == []
+
+
 @pytest.mark.parametrize("find", [path_checks.glob, path_checks.rglob])
 def test_directory_that_cannot_be_listed_is_not_mistaken_for_an_empty_one(tmp_path, find):
     assert list(find(tmp_path / "missing", "*")) == []

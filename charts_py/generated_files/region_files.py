@@ -41,9 +41,9 @@ def read_region_kinds(root: Path, region: str, kinds: Container[str]) -> list[Ma
 def _list_files(root: Path, region: str) -> list[str]:
     environment, name = region.split("/")
     federation = f"{layer_directory(environment, name, names.FEDERATION)}/"
-    files = sorted(path_checks.rglob(root / GENERATED / region, "*.yaml"))
-    paths = (file.relative_to(root).as_posix() for file in files)
-    return [path for path in paths if not path.startswith(federation)]
+    paths = path_checks.relative_paths(root, f"{GENERATED}/{region}")
+    paths.sort(key=lambda path: path.split("/"))
+    return [path for path in paths if path.endswith(".yaml") and not path.startswith(federation)]
 
 
 def _read(root: Path, path: str) -> Manifest:

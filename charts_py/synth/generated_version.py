@@ -86,15 +86,15 @@ def _read_shared(root: Path, ids: Sequence[str | None]) -> list[bytes | None]:
 
 
 def read_disk(root: Path) -> Version:
-    version = _read_argocd(_list_files(root, ARGOCD), partial(_read_files, root))
+    version = _read_argocd(path_checks.relative_paths(root, ARGOCD), partial(_read_files, root))
     if not version.deployed.applications:
         return version  # No Application has deployed the files in `generated/`.
-    return replace(version, paths=_list_files(root, GENERATED))
+    return replace(version, paths=path_checks.relative_paths(root, GENERATED))
 
 
 def read_regions_on_disk(root: Path, regions: Iterable[str]) -> Version:
     """Return the working tree's files of these regions, each given as `ENVIRONMENT/REGION`."""
-    paths = [path for region in regions for path in _list_files(root, f"{GENERATED}/{region}")]
+    paths = [path for region in regions for path in path_checks.relative_paths(root, f"{GENERATED}/{region}")]
     return Version(deployed=Deployed(), paths=paths, read=partial(_read_files, root), forgotten=None)
 
 
@@ -119,15 +119,6 @@ def _read_argocd(paths: Iterable[str], read: _Reader) -> Version:
 def _parse_count(content: bytes | None) -> int | None:
     """Parse `FORGOTTEN_FILE`. After a merge conflict, it has the counts of both branches."""
     return max(map(int, _COUNT.findall(content or b"")), default=None)
-
-
-def _list_files(root: Path, directory: str) -> list[str]:
-    """Return every entry below a directory whose name has an extension, relative to `root`."""
-    paths = []
-    for parent, directories, files in path_checks.walk(root / directory):
-        prefix = Path(parent).relative_to(root).as_posix()
-        paths += [f"{prefix}/{name}" for name in (*directories, *files) if "." in name]
-    return paths
 
 
 def _read_files(root: Path, paths: Sequence[str]) -> list[bytes | None]:

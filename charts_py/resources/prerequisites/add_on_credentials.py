@@ -26,6 +26,7 @@ _OBJECT_FIELDS: Final = ("secretKeyRef", "secretRef")
 _LIST_FIELDS: Final = ("secrets", "envFromSecrets")
 _PULL_FIELDS: Final = ("imagePullSecrets", "pullSecrets")
 """The values by which the charts refer to a Secret. Helm has only conventions for this."""
+_FIELDS: Final = frozenset((*_NAME_FIELDS, *_OBJECT_FIELDS, *_LIST_FIELDS, *_PULL_FIELDS))
 
 _BACKUP_PASSWORD: Final = ExternalObject.secret(
     names.VELERO_PASSWORD_SECRET,
@@ -73,6 +74,8 @@ def _secrets(chart: Chart, references: Iterable[_Reference], owner: str) -> Iter
 
 def _references(chart: Chart, values: Values) -> Iterator[_Reference]:
     for path, section in _enabled_sections(values):
+        if _FIELDS.isdisjoint(section):
+            continue
         for field in _NAME_FIELDS:
             keys = _keys_of_existing_secret(chart, path, section) if field == "existingSecret" else ()
             yield _Reference(name=text(section, field), keys=keys)
