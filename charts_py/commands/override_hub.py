@@ -88,8 +88,8 @@ def read_from_hub(layer: Layer, selected: Sequence[Target], *, with_events: bool
     if len(instances) > 1:
         raise UserError("each region has its own Argo CD; pass one --region at a time")
     (instance,) = instances
-    kubectl = contexts.for_hub(layer.root, instance, layer.context)
     files = read_hub_files(layer.root, instance)
+    kubectl = contexts.for_hub(layer.root, instance, layer.context, files.fleet)
 
     events = {}
     with open_hub(kubectl, files.namespace) as hub:
