@@ -164,7 +164,7 @@ def _select_targets(layer: Layer, regions: Iterable[str]) -> list[Target]:
         if region not in targets:
             raise UserError(f"--region {region}: unknown region; available: {', '.join(targets)}")
         if targets[region].override is None:
-            _require_layer(layer, targets[region], layers_of_instance(layer.instance(region)))
+            _require_layer(layer, region, layers_of_instance(layer.instance(region)))
         selected.append(targets[region])
     return selected
 
@@ -178,18 +178,17 @@ def _layers_by_application(root: Path, instance: str) -> dict[str, str]:
     return layers
 
 
-def _require_layer(layer: Layer, target: Target, layers: Mapping[str, str]) -> None:
-    """Refuse a layer that no Application of the region syncs from a directory of the repository."""
-    if layers.get(target.application) == layer.name:
-        return
+def _require_layer(layer: Layer, region: str, layers: Mapping[str, str]) -> None:
+    """Refuse a layer that the region does not have. `layers` has the layer of each Application."""
     available = sorted(
         name
         for application, name in layers.items()
-        if application == names.region_application(layer.environment.name, target.region, name)
+        if application == names.region_application(layer.environment.name, region, name)
     )
-    raise UserError(
-        f"--layer {layer.name}: {target.region} has no such layer; available: {', '.join(available)}"
-    )
+    if layer.name not in available:
+        raise UserError(
+            f"--layer {layer.name}: {region} has no such layer; available: {', '.join(available)}"
+        )
 
 
 def _regions_with(root: Path, environment: Environment, layer: str) -> list[str]:

@@ -57,7 +57,7 @@ def rglob(directory: Path, pattern: str) -> Iterator[Path]:
         yield from (parent_path / name for name in (*directories, *files) if fnmatchcase(name, pattern))
 
 
-def relative_paths(root: Path, directory: str) -> list[str]:
+def paths_with_extension(root: Path, directory: str) -> list[str]:
     """Return every entry below a directory whose name has an extension, relative to `root`.
 
     For a large tree, this is several times faster than `rglob` with `Path.relative_to`.

@@ -40,12 +40,12 @@ def test_matches_equal_those_of_pathlib(tmp_path, pattern):
         assert sorted(path_checks.rglob(tmp_path, pattern)) == sorted(tmp_path.rglob(pattern))
 
 
-def test_relative_paths_have_an_extension_and_start_at_the_root(tmp_path):
+def test_paths_with_extension_are_relative_to_the_root(tmp_path):
     for path in ("tree/a/b.yaml", "tree/c.yaml", "tree/LICENSE", "other/d.yaml"):
         (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / path).touch()
-    assert sorted(path_checks.relative_paths(tmp_path, "tree")) == ["tree/a/b.yaml", "tree/c.yaml"]
-    assert path_checks.relative_paths(tmp_path, "missing") == []
+    assert sorted(path_checks.paths_with_extension(tmp_path, "tree")) == ["tree/a/b.yaml", "tree/c.yaml"]
+    assert path_checks.paths_with_extension(tmp_path, "missing") == []
 
 
 @pytest.mark.parametrize("find", [path_checks.glob, path_checks.rglob])

@@ -41,7 +41,7 @@ def read_region_kinds(root: Path, region: str, kinds: Container[str]) -> list[Ma
 def _list_files(root: Path, region: str) -> list[str]:
     environment, name = region.split("/")
     federation = f"{layer_directory(environment, name, names.FEDERATION)}/"
-    paths = path_checks.relative_paths(root, f"{GENERATED}/{region}")
+    paths = path_checks.paths_with_extension(root, f"{GENERATED}/{region}")
     paths.sort(key=lambda path: path.split("/"))
     return [path for path in paths if path.endswith(".yaml") and not path.startswith(federation)]
 

@@ -86,15 +86,17 @@ def _read_shared(root: Path, ids: Sequence[str | None]) -> list[bytes | None]:
 
 
 def read_disk(root: Path) -> Version:
-    version = _read_argocd(path_checks.relative_paths(root, ARGOCD), partial(_read_files, root))
+    version = _read_argocd(path_checks.paths_with_extension(root, ARGOCD), partial(_read_files, root))
     if not version.deployed.applications:
         return version  # No Application has deployed the files in `generated/`.
-    return replace(version, paths=path_checks.relative_paths(root, GENERATED))
+    return replace(version, paths=path_checks.paths_with_extension(root, GENERATED))
 
 
 def read_regions_on_disk(root: Path, regions: Iterable[str]) -> Version:
     """Return the working tree's files of these regions, each given as `ENVIRONMENT/REGION`."""
-    paths = [path for region in regions for path in path_checks.relative_paths(root, f"{GENERATED}/{region}")]
+    paths = [
+        path for region in regions for path in path_checks.paths_with_extension(root, f"{GENERATED}/{region}")
+    ]
     return Version(deployed=Deployed(), paths=paths, read=partial(_read_files, root), forgotten=None)
 
 
